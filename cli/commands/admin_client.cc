@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/base/assign_or_return.h"
+#include "lib/remedy/refusal.h"
 #include "lib/rpc/admin_call.h"
 #include "lib/rpc/channel.h"
 
@@ -100,6 +101,7 @@ ApiError ApiErrorOf(const absl::Status& status) {
   error.Clear();
   error.set_name(NameOf(status.code()));
   error.set_descr(std::string(status.message()));
+  *error.mutable_remedies() = remedy::RemediesOf(status);
   error.set_transient(status.code() == absl::StatusCode::kUnavailable);
   return error;
 }

@@ -10,6 +10,7 @@
 #include "lib/metadata/state/access/projects.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/model/cluster_level.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::api {
 namespace {
@@ -43,9 +44,9 @@ absl::StatusOr<ScrubOrder> ScrubOrderFor(const DiskScrubRequest& request,
   order.set_action(request.action());
   if (request.action() != SCRUB_ACTION_REPAIR) return order;
   if (state.cluster_level() < model::kRecoveryLevel) {
-    return absl::FailedPreconditionError(absl::StrCat("a repair needs feature level ",
-                                                      model::kRecoveryLevel,
-                                                      ": run 'storpoolctl metadata level raise'"));
+    return remedy::Advise(absl::FailedPreconditionError(
+                              absl::StrCat("a repair needs feature level ", model::kRecoveryLevel)),
+                          "run '{command}'", {"storpoolctl metadata level raise"}, ": ");
   }
   const uint32_t target = request.disk(), source = request.source_disk();
   for (const auto& [disk, other] : {std::pair(target, source), std::pair(source, target)}) {
@@ -61,10 +62,11 @@ absl::StatusOr<ScrubOrder> ScrubOrderFor(const DiskScrubRequest& request,
     }
   }
   if (!order.repairs().empty()) return order;
-  return metadata::InvalidParam(
-      absl::StrCat("no scrub has found a difference between disks ", target, " and ", source,
-                   request.volume().empty() ? "" : " in volume ", request.volume(),
-                   ": run 'storpoolctl disk ", target, " scrub start'"));
+  return remedy::Advise(
+      metadata::InvalidParam(
+          absl::StrCat("no scrub has found a difference between disks ", target, " and ", source,
+                       request.volume().empty() ? "" : " in volume ", request.volume())),
+      "run '{command}'", {{"storpoolctl disk $0 scrub start", target}}, ": ");
 }
 
 // All that a project learns of a disk. OpenStack's driver adds these up.

@@ -118,7 +118,7 @@ void Admin::Call(const IscsiChangeRequest& request, Done<ChangeAnswer> done) {
 health::Findings Admin::OfIscsi() const {
   health::Findings findings;
   const auto warn = [&findings](std::string subject, std::string text) {
-    findings.Add(Finding::WARNING, "iscsi", std::move(subject), std::move(text))
+    return findings.Add(Finding::WARNING, "iscsi", std::move(subject), std::move(text))
         .Because("a portal needs a running client and an unused address on that host's network")
         .Until("each portal's client runs and has its address")
         .Remedy("list the portals that are down and their controllers",
@@ -130,7 +130,8 @@ health::Findings Admin::OfIscsi() const {
     if (!controllers.IsHeard(id)) {
       warn(health::Subject("client", id),
            absl::StrCat("iSCSI controller ", id,
-                        " does not answer: start its storpool_client, or delete its portals"));
+                        " does not answer: start its storpool_client, or delete its portals"))
+          .Remedy(remedy::AtClient(id, remedy::Do::RESTART, "start its client"));
     }
     for (const IscsiReport::Address& address : controllers.ReportOf(id).addresses()) {
       if (address.trouble().empty()) continue;

@@ -7,6 +7,7 @@
 #include "absl/time/civil_time.h"
 #include "lib/api/keys.h"
 #include "lib/base/digest.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::api {
 namespace {
@@ -41,17 +42,19 @@ JoinTokenRedeemRequest SignJoinClaim(std::string_view secret_key, int64_t expire
 
 absl::Status CheckJoinClaim(std::string_view secret_key, const JoinTokenRedeemRequest& claim,
                             int64_t now_seconds) {
-  constexpr char kRemedy[] = "; run 'storpoolctl cluster token' on a host of the cluster";
+  const auto refuse = [](const std::string& why) {
+    return remedy::Advise(absl::UnauthenticatedError(why),
+                          "run '{command}' on a host of the cluster",
+                          {"storpoolctl cluster token"});
+  };
   const int64_t expires = claim.expires_seconds();
   const auto* restriction = claim.has_restriction() ? &claim.restriction() : nullptr;
   if (!IsSameKey(claim.signature(), SignJoinClaim(secret_key, expires, restriction).signature())) {
-    return absl::UnauthenticatedError(
-        absl::StrCat("this cluster did not issue the join token", kRemedy));
+    return refuse("this cluster did not issue the join token");
   }
   if (now_seconds < expires) return absl::OkStatus();
-  return absl::UnauthenticatedError(
-      absl::StrCat("the join token expired at ",
-                   absl::FormatCivilTime(absl::CivilSecond(1970) + expires), "Z", kRemedy));
+  return refuse(absl::StrCat("the join token expired at ",
+                             absl::FormatCivilTime(absl::CivilSecond(1970) + expires), "Z"));
 }
 
 std::string FormatJoinToken(const JoinToken& token) {

@@ -16,6 +16,7 @@
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/volumes/move_source.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::api {
 namespace {
@@ -122,8 +123,9 @@ void Admin::Call(const RecoverRequest& request, Done<RecoverAnswer> done) {
   }
   const auto is_lossless = [](const auto& plan) { return plan.second.command.lossless(); };
   if (!request.force() && !std::ranges::all_of(plans, is_lossless)) {
-    return done(metadata::Busy(
-        "acknowledged writes may be lost: 'recover' shows which, 'recover force yes' accepts it"));
+    return done(remedy::Advise(metadata::Busy("acknowledged writes may be lost"),
+                               "'{words}' shows which, '{words}' accepts it",
+                               {"storpoolctl recover", "storpoolctl recover force yes"}, ": "));
   }
   ProposePlans(leader_, std::move(plans), std::move(answer), std::move(done));
 }

@@ -32,8 +32,9 @@ struct RevocationProgress {
   bool has_chain_on_node_down = false;
 
   bool is_done() const { return volumes == 0 && nodes_up.empty() && !has_chain_on_node_down; }
+  bool waits_for_nodes_down() const { return has_chain_on_node_down && nodes_up.empty(); }
   std::string Obstacle() const {
-    if (has_chain_on_node_down && nodes_up.empty()) {
+    if (waits_for_nodes_down()) {
       return absl::StrCat("some chains cannot go on without the nodes that are down (",
                           absl::StrJoin(nodes_down, ", "), "); start those");
     }
@@ -168,9 +169,15 @@ void Admin::Call(const HostRevokeRequest& request, Done<HostRevokeAnswer> done) 
     auto report = [this, name, progress, done = std::move(done)](const absl::Status&) mutable {
       const RevocationProgress now = progress();
       if (!now.is_done()) {
-        return done(metadata::BusyForNow(
-            absl::StrCat("host ", name, " may still be able to write: ", now.Obstacle(),
-                         "; the revocation goes on, and this command shows when it is done")));
+        remedy::Steps steps = {remedy::Do::WAIT};
+        if (now.waits_for_nodes_down()) {
+          for (const uint32_t id : now.nodes_down)
+            steps.push_back(
+                remedy::Step(remedy::Do::RESTART, {remedy::kNode}).At(absl::StrCat("node ", id)));
+        }
+        return done(remedy::Advise(
+            metadata::BusyForNow("host " + name + " may still be able to write: " + now.Obstacle()),
+            "the revocation goes on, and this command shows when it is done", steps));
       }
       HostRevokeAnswer answer;
       answer.mutable_unconfirmed_nodes()->Add(now.nodes_down.begin(), now.nodes_down.end());

@@ -10,6 +10,7 @@
 #include "lib/metadata/state/core/records.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/model/cluster_level.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::api {
 namespace {
@@ -40,8 +41,9 @@ absl::Status WantsKey(const std::string& because) {
 }
 
 absl::Status TokenDeleted() {
-  return absl::UnauthenticatedError(
-      "this token was deleted: an admin can create another with 'storpoolctl token NAME create'");
+  return remedy::Advise(absl::UnauthenticatedError("this token was deleted"),
+                        "an admin can create another with 'storpoolctl token NAME create'",
+                        {"storpoolctl token NAME create role ROLE"}, ": ");
 }
 
 absl::StatusOr<Standing> StandingOfToken(const std::string& digest,

@@ -8,6 +8,7 @@
 #include "lib/health/security.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/model/cluster_level.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::api {
 namespace {
@@ -15,8 +16,8 @@ namespace {
 absl::Status CheckMayBegin(const SecretRotation& wanted, const SecurityStatusAnswer& status,
                            bool is_locked) {
   if (!is_locked) {
-    return metadata::Busy(
-        "this cluster serves callers without any secret; run 'storpoolctl access lock' first");
+    return remedy::Advise(metadata::Busy("this cluster serves callers without any secret"),
+                          "run '{command}' first", {"storpoolctl access lock"});
   }
   const bool is_repeated = wanted.fingerprint() == status.rotation().fingerprint();
   if (is_repeated || wanted.number() == status.secret_number() + 1) return absl::OkStatus();

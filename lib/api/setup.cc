@@ -22,6 +22,7 @@
 #include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/command_level.h"
 #include "lib/model/cluster_level.h"
+#include "lib/remedy/refusal.h"
 #include "lib/remedy/remedy.h"
 
 namespace storpool::api {
@@ -110,9 +111,12 @@ void Admin::Call(const HostEnrollRequest& request, Done<HostEnrollAnswer> done) 
         absl::StrCat("only a dry run checks ports, and at most ", kProbedPortsMax)));
   }
   if (request.witness() && !StatusOfMetadata().etcd_is_own()) {
-    return done(metadata::InvalidParam(
-        "a witness votes in the etcd that the metadata daemons run, and these run none; with a "
-        "single daemon, stop it and run 'storpoolctl metadata share' first"));
+    return done(remedy::Advise(
+        metadata::InvalidParam(
+            "a witness votes in the etcd that the metadata daemons run, and these run none"),
+        remedy::Make("with a single daemon, stop it and run 'storpoolctl metadata share' first",
+                     health::WhileStopped({"storpoolctl metadata share FOLDER"}),
+                     "metadata daemon " + self_.address)));
   }
   if (request.moves() && !request.dry_run()) {
     return done(metadata::InvalidParam("HostUpdate records a new address"));

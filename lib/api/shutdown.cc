@@ -7,6 +7,7 @@
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/model/cluster_level.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::api {
 namespace {
@@ -15,10 +16,18 @@ namespace {
 constexpr Duration kStopWithin = Duration::Seconds(60);
 
 absl::Status CheckCanShutDown(metadata::Leader& leader, const MetadataStatusAnswer& daemons) {
-  const std::string by_hand = "stop all clients, then all metadata daemons, then all nodes";
+  using remedy::Do;
+  const auto or_by_hand = [](const absl::Status& refusal) {
+    return remedy::Advise(refusal, "stop all clients, then all metadata daemons, then all nodes",
+                          {remedy::Step(Do::STOP, {remedy::kClient}).At("every client"),
+                           remedy::Step(Do::STOP, {remedy::kMetadata}).At("every metadata daemon"),
+                           remedy::Step(Do::STOP, {remedy::kNode}).At("every node")},
+                          ", or ");
+  };
   if (leader.state().cluster_level() < model::kHostsLevel) {
-    return metadata::Busy(absl::StrCat("this needs feature level ", model::kHostsLevel,
-                                       ": see 'metadata level', or ", by_hand));
+    return or_by_hand(remedy::Advise(
+        metadata::Busy(absl::StrCat("this needs feature level ", model::kHostsLevel)),
+        "see '{words}'", {"storpoolctl metadata level"}, ": "));
   }
   if (leader.host_orders().is_shutting_down())
     return metadata::Busy("the cluster is already shutting down");
@@ -26,9 +35,10 @@ absl::Status CheckCanShutDown(metadata::Leader& leader, const MetadataStatusAnsw
     return metadata::BusyForNow("this daemon has only just become the leader: try again");
   for (const MetadataStatusAnswer::Daemon& daemon : daemons.daemons()) {
     if (!daemon.runs() || daemon.process() != 0) continue;
-    return metadata::Busy(absl::StrCat("the metadata daemon at ", daemon.address(),
-                                       " is still starting, or is embedded in a program that ",
-                                       "takes no order to stop: try again, or ", by_hand));
+    return or_by_hand(
+        metadata::Busy(absl::StrCat("the metadata daemon at ", daemon.address(),
+                                    " is still starting, or is embedded in a program that ",
+                                    "takes no order to stop: try again")));
   }
   return absl::OkStatus();
 }

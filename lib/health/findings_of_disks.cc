@@ -33,10 +33,10 @@ Finding::Remedy Replacement(const Disk& disk) {
   // A disk that is up is only drained by 'replace', and keeps its findings until it is removed.
   steps.insert(steps.end(), {"storpoolctl relocator status --watch",
                              {"storpoolctl disk $0 remove", disk.id()},
+                             remedy::Setting("STORPOOL_NODE_DISKS"),
                              {"storpoolctl disk $0 forget", disk.id()}});
-  return remedy::Make(
-      "replace the drive; once the old disk is empty, remove it, also from STORPOOL_NODE_DISKS",
-      steps, node);
+  return remedy::Make("replace the drive; once the old disk is empty, remove it, also from {}",
+                      steps, node);
 }
 
 void AddFullness(const metadata::State& state, const Disk& disk, const DiskRoom& room,
@@ -271,10 +271,12 @@ void AddLockedDisk(const metadata::Leader& leader, const metadata::DiskRecord& r
       .Until("its node gets the key, which it tries every 30 s; " +
              WhenRebuilt(leader, disk.id(), now))
       .Since(record.down_since_seconds())
-      .Remedy("restore the key or key server that STORPOOL_NODE_DISK_KEY names", {},
-              Subject("node", disk.node()))
+      .Remedy("restore the key or key server that {} names",
+              {remedy::Setting("STORPOOL_NODE_DISK_KEY")}, Subject("node", disk.node()))
       .Remedy("if the key is lost, stop the node and set a new one with the recovery key",
-              {Do::BY_HAND, "storpoolctl disk key change PATH NEW_KEY key RECOVERY_KEY"},
+              {{Do::STOP, {remedy::kNode}},
+               "storpoolctl disk key change PATH NEW_KEY key RECOVERY_KEY",
+               Do::BY_HAND},
               Subject("node", disk.node()));
 }
 
@@ -325,8 +327,10 @@ void AddDiskOut(const metadata::Leader& leader, const metadata::DiskRecord& reco
   if (by_operator) {
     draft.Remedy("return it to service", {{"storpoolctl disk $0 return", disk.id()}});
   } else if (is_locked) {  // `disk add` has failed, so its node does not try again.
-    draft.Remedy("add its key to STORPOOL_NODE_DISK_KEY, and add the disk again",
-                 {Do::BY_HAND, {"storpoolctl disk add PATH server $0", disk.node()}}, node);
+    draft.Remedy("add its key to {}, and add the disk again",
+                 {remedy::Setting("STORPOOL_NODE_DISK_KEY"),
+                  {"storpoolctl disk add PATH server $0", disk.node()}},
+                 node);
     return;
   } else if (IsJournalReason(reason)) {
     return AddJournalRemedies(record, /*has_last_copies=*/last_copies > 0, draft);
@@ -336,7 +340,8 @@ void AddDiskOut(const metadata::Leader& leader, const metadata::DiskRecord& reco
   }
   if (last_copies > 0) {
     draft.Remedy("if it does not open, stop the node, make a repaired copy, and use that instead",
-                 {Do::BY_HAND, "storpool_disk salvage PATH NEW_PATH"}, node);
+                 {{Do::STOP, {remedy::kNode}}, "storpool_disk salvage PATH NEW_PATH", Do::BY_HAND},
+                 node);
     return;
   }
   draft.Remedy(Replacement(disk))

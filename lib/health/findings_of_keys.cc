@@ -75,7 +75,8 @@ void AddUnreadableKey(const metadata::DiskRecord& record, const DiskKeys& keys,
                    absl::StrCat(subject, " will be locked when its node restarts: ", keys.fault()));
   draft.Because(keys.fault())
       .Until("its node can read the key again")
-      .Remedy("restore the key or key server that STORPOOL_NODE_DISK_KEY names", {}, node);
+      .Remedy("restore the key or key server that {} names",
+              {remedy::Setting("STORPOOL_NODE_DISK_KEY")}, node);
   if (keys.has_recovery_key()) {
     draft.Remedy("if the key is lost, set a new one with the recovery key",
                  WhileReleased(record, {"storpoolctl disk key change $0 NEW_KEY key RECOVERY_KEY",

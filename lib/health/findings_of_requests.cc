@@ -73,10 +73,11 @@ void AddRemedies(const metadata::State& state, const std::string& client,
     if (!cause.remedies().empty() && MayExplain(cause, state, request))
       draft.Remedy(cause.remedies(0));
   }
-  draft.Remedy(
-      "look for an overloaded disk, a recent failure or a network fault",
-      {"storpoolctl disk list performance", "storpoolctl alarm list", "storpoolctl doctor"},
-      client);
+  // A restricted host cannot ask the cluster.
+  draft.Remedy("look for an overloaded disk, a recent failure or a network fault",
+               {remedy::Step("storpoolctl disk list performance").At(""),
+                remedy::Step("storpoolctl alarm list").At(""), "storpoolctl doctor"},
+               client);
 }
 
 void AddSlowRequests(const metadata::State& state, const std::string& client,

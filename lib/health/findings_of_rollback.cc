@@ -10,7 +10,16 @@
 namespace storpool::health {
 namespace {
 
-void AddHalted(const metadata::Rollback& rollback, Findings& findings) {
+void AddHalted(const metadata::State& state, const metadata::Rollback& rollback,
+               Findings& findings) {
+  Steps rebuild = {remedy::Step(Do::STOP, {remedy::kMetadata}).At("metadata")};
+  for (const auto& [id, node] : state.nodes())
+    rebuild.push_back(remedy::Step(Do::STOP, {remedy::kNode}).At(Subject("node", id)));
+  rebuild.insert(rebuild.end(), {remedy::Step("install -D -m 600 CLUSTER_FILE NEW_FOLDER/cluster")
+                                     .At("the machine with the disks"),
+                                 remedy::Step("storpool_disk rebuild-metadata NEW_FOLDER DISKS")
+                                     .At("the machine with the disks"),
+                                 Do::BY_HAND});
   findings
       .Add(Finding::CRITICAL, "metadata-rolled-back", "metadata",
            "metadata was rolled back to an older state and has halted: attached volumes keep "
@@ -23,8 +32,7 @@ void AddHalted(const metadata::Rollback& rollback, Findings& findings) {
       .Remedy(
           "stop metadata and all nodes, rebuild metadata from the disks, and start it on the new "
           "directory",
-          {Do::BY_HAND, "install -D -m 600 CLUSTER_FILE NEW_FOLDER/cluster",
-           "storpool_disk rebuild-metadata NEW_FOLDER DISKS"});
+          rebuild);
 }
 
 void AddUnconfirmed(const metadata::Rollback& rollback, Findings& findings) {
@@ -113,7 +121,7 @@ Findings OfRollback(const metadata::Leader& leader) {
   Findings findings;
   const metadata::State& state = leader.state();
   if (const metadata::Rollback* halted = leader.rollback_guard().halted_by()) {
-    AddHalted(*halted, findings);
+    AddHalted(state, *halted, findings);
   } else if (state.cluster().has_rollback()) {
     AddUnconfirmed(state.cluster().rollback(), findings);
   }

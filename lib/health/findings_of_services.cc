@@ -249,11 +249,12 @@ Findings OfRestoration(const metadata::Leader& leader) {
     return findings;
   }
   const std::string node = Subject("node", *absent);
+  const remedy::Step apply("storpoolctl secret apply FILE");
   draft.Remedy("start it", {{Do::RESTART, {remedy::kNode}}}, node)
       .Remedy(
           "if it runs and logs a wrong secret, give both it and metadata the newest cluster file; "
           "with an older one, metadata accepts a retired secret",
-          {"storpoolctl secret apply FILE"})
+          {apply.At(node), apply.At("metadata")})
       .Remedy("only if it is permanently lost, forget it: volumes lose the writes that only it had",
               {{"storpoolctl service node $0 forget", *absent}});
   return findings;

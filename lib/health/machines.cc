@@ -25,29 +25,34 @@ std::string Machines::HostOf(const std::string& subject) const {
 }
 
 void Machines::Render(Finding::Remedy& remedy) const {
-  const std::string host = HostOf(remedy.machine());
-  remedy.set_host(host);
-  remedy::Render(RunnerOf(remedy.machine(), host), host, remedy);
+  const auto place_of = [this](const std::string& machine) {
+    const std::string host = HostOf(machine);
+    return remedy::Place{RunnerOf(machine, host), host};
+  };
+  remedy::Render(place_of, remedy);
 }
 
 // The first that is known: the daemon's own, another daemon's of its host, or the leader's.
 Runner Machines::RunnerOf(const std::string& machine, const std::string& host) const {
+  const metadata::State& state = view_.leader.state();
   const metadata::LiveView& live = view_.leader.live();
   const HostInfo& info = hosts_.contains(host) ? hosts_.at(host) : HostInfo::default_instance();
   Runner runner;
-  const auto consider = [&runner](const metadata::PeerFacts& facts) {
+  // The record is what an earlier leader has heard.
+  const auto consider = [&runner](const metadata::PeerFacts& facts, const auto* record) {
     if (runner.kind() == Runner::KIND_UNSPECIFIED) runner = facts.runner;
+    if (runner.kind() == Runner::KIND_UNSPECIFIED && record != nullptr) runner = record->runner();
   };
+  const auto node = [&](uint32_t id) { consider(live.node(id), state.FindNode(id)); };
+  const auto client = [&](uint32_t id) { consider(live.client(id), state.FindClient(id)); };
   uint32_t id = 0;
   absl::string_view number = machine;
-  if (absl::ConsumePrefix(&number, "node ") && absl::SimpleAtoi(number, &id))
-    consider(live.node(id));
-  if (absl::ConsumePrefix(&number, "client ") && absl::SimpleAtoi(number, &id))
-    consider(live.client(id));
-  for (const uint32_t node : info.nodes()) consider(live.node(node));
+  if (absl::ConsumePrefix(&number, "node ") && absl::SimpleAtoi(number, &id)) node(id);
+  if (absl::ConsumePrefix(&number, "client ") && absl::SimpleAtoi(number, &id)) client(id);
+  for (const uint32_t one : info.nodes()) node(one);
   // Any other client may be a program that merely runs on that host.
-  if (info.host().has_enrollment()) consider(live.client(info.host().enrollment().id()));
-  if (info.host().has_restriction()) consider(live.client(info.host().restriction().client()));
+  if (info.host().has_enrollment()) client(info.host().enrollment().id());
+  if (info.host().has_restriction()) client(info.host().restriction().client());
   if (runner.kind() != Runner::KIND_UNSPECIFIED) return runner;
   runner = view_.metadata.runner();
   if (!runner.directory().empty()) runner.set_directory("DIRECTORY");

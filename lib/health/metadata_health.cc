@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/size.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::health {
 namespace {
@@ -74,15 +75,19 @@ std::vector<Finding::Remedy> RemediesForStall(const MetadataStatusAnswer& status
   return remedies;
 }
 
-std::string ExplainStall(MetadataStatusAnswer status) {
+absl::Status ExplainStall(absl::StatusCode code, const std::string& lead,
+                          MetadataStatusAnswer status) {
   NoteStall(status);
-  std::string text = status.outlook();
+  std::string text = lead + status.outlook();
   if (!status.log_error().empty()) absl::StrAppend(&text, " (", status.log_error(), ")");
+  remedy::Remedies remedies;
   for (Finding::Remedy& remedy : RemediesForStall(status, "")) {
-    remedy::Render(status.runner(), "", remedy);
+    remedy = remedy::RenderedFor(status.runner(), remedy);
     absl::StrAppend(&text, "\n  - ", remedy::Format(remedy, "      "));
+    remedy.clear_commands();  // The message has them.
+    *remedies.Add() = remedy;
   }
-  return text;
+  return remedy::WithRemedies(absl::Status(code, text), remedies);
 }
 
 // The shares keep a small file system from counting as full while it is mostly empty.

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "lib/remedy/remedy.h"
 #include "storpool/v1/admin.pb.h"
 
@@ -25,8 +26,9 @@ void NoteStall(MetadataStatusAnswer& status);
 // The least drastic one first. `machine` is that of the daemon that gave `status`.
 std::vector<Finding::Remedy> RemediesForStall(const MetadataStatusAnswer& status,
                                               const std::string& machine);
-// The cause and the remedies, for an error message.
-std::string ExplainStall(MetadataStatusAnswer status);
+// An error with the cause and the remedies after `lead`.
+absl::Status ExplainStall(absl::StatusCode code, const std::string& lead,
+                          MetadataStatusAnswer status);
 
 enum class SpaceLevel { kEnough, kLow, kFull };
 SpaceLevel SpaceLevelOf(const MetadataStatusAnswer::Daemon& daemon);

@@ -23,6 +23,14 @@ bool IsPending(const SecurityReport& report, bool is_up, const SecretRotation& r
   return control::CompletedPhase(report, rotation) < rotation.phase();
 }
 
+std::set<std::string> PendingMachines(const SecurityStatusAnswer& status) {
+  std::set<std::string> machines;
+  for (const SecurityStatusAnswer::Pending& one : status.pending()) {
+    machines.insert(one.host().empty() ? one.member() : "host " + one.host());
+  }
+  return machines;
+}
+
 void AddRotationFinding(const SecurityStatusAnswer& status, Findings& findings) {
   const SecretRotation::Phase phase = status.rotation().phase();
   const bool is_complete = status.pending().empty();
@@ -37,7 +45,10 @@ void AddRotationFinding(const SecurityStatusAnswer& status, Findings& findings) 
   if (is_complete) {
     draft.Remedy("begin the next phase", {{"storpoolctl secret rotate $0", next}});
   } else if (phase == SecretRotation::ADD) {
-    draft.Remedy("apply the new cluster file on these hosts", {"storpoolctl secret apply FILE"});
+    Steps steps;
+    for (const std::string& machine : PendingMachines(status))
+      steps.push_back(remedy::Step("storpoolctl secret apply FILE").At(machine));
+    draft.Remedy("apply the new cluster file on these hosts", steps);
   } else {
     draft.Remedy("wait, and start the daemons that are down",
                  {Do::WAIT, "storpoolctl secret rotate status --watch"});
@@ -167,10 +178,7 @@ SecurityStatusAnswer SecurityStatusOf(const HostsView& view) {
 }
 
 std::string DescribeRotation(const SecurityStatusAnswer& status) {
-  std::set<std::string> places;
-  for (const SecurityStatusAnswer::Pending& one : status.pending()) {
-    places.insert(one.host().empty() ? one.member() : "host " + one.host());
-  }
+  const std::set<std::string> places = PendingMachines(status);
   std::vector<std::string> named(places.begin(), places.end());
   if (named.size() > kNamedHostsMax) {
     named.resize(kNamedHostsMax);

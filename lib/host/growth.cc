@@ -10,6 +10,7 @@
 #include "lib/embed/disks/disk_key.h"
 #include "lib/host/activation.h"
 #include "lib/host/plan.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::host {
 namespace {
@@ -43,9 +44,11 @@ absl::StatusOr<std::string> FormatForHost(const HostLayout& layout, const HostCo
   if (disk.id == id) return disk.path;
   SP_ASSIGN_OR_RETURN(const SecurityStatusAnswer security, admin.Ask(SecurityStatusRequest()));
   if (security.disks().encrypted() && config.disk_key.empty()) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "the cluster encrypts new disks, but this host has no key for ", disk.path,
-        "; set STORPOOL_NODE_DISK_KEY, or run 'storpoolctl disk protection encrypt off'"));
+    return remedy::Advise(
+        absl::FailedPreconditionError(
+            "the cluster encrypts new disks, but this host has no key for " + disk.path),
+        "set {}, or run '{command}'",
+        {remedy::Setting("STORPOOL_NODE_DISK_KEY"), "storpoolctl disk protection encrypt off"});
   }
   on_step(absl::StrCat("Format ", disk.path, " as disk ", id));
   const std::string recovery_key =

@@ -84,14 +84,15 @@ absl::StatusOr<std::string> ChooseAddress(const std::string& given, const std::s
   std::vector<std::string> found = PublicAddresses(AF_INET, interface);
   if (found.empty()) found = PublicAddresses(AF_INET6, interface);
   if (found.empty()) {
-    return absl::FailedPreconditionError(
-        "this host has no network address; configure one, or add 'address 127.0.0.1' for a cluster "
-        "that no other machine can join");
+    return remedy::Advise(
+        absl::FailedPreconditionError("this host has no network address"),
+        remedy::Option("configure one, or {} for a cluster that no other machine can join",
+                       {"address", "127.0.0.1"}));
   }
   if (found.size() == 1 || !interface.empty()) return found.front();
-  return absl::FailedPreconditionError(absl::StrCat(
-      "this host has several addresses and no default route; add 'address IP' with one of ",
-      absl::StrJoin(found, ", ")));
+  return remedy::Advise(
+      absl::FailedPreconditionError("this host has several addresses and no default route"),
+      remedy::Option("{} with one of " + absl::StrJoin(found, ", "), {"address", "IP"}));
 }
 
 absl::StatusOr<std::vector<std::unique_ptr<env::Descriptor>>> OccupyPorts(

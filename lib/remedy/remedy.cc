@@ -8,6 +8,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "lib/model/host_name.h"
 
 namespace storpool::remedy {
 namespace {
@@ -21,7 +22,8 @@ bool IsPlaceholder(absl::string_view word) {
 Step::Step(RemedyStep::Action action, const std::vector<std::string>& words) {
   message.set_action(action);
   for (const std::string& word : words) {
-    if (IsPlaceholder(word)) message.add_placeholders(static_cast<uint32_t>(message.words_size()));
+    const auto index = static_cast<uint32_t>(message.words_size());
+    if (index > 0 && IsPlaceholder(word)) message.add_placeholders(index);
     message.add_words(word);
   }
 }
@@ -41,15 +43,21 @@ void Step::Parse(const char* pattern, const std::vector<std::string>& values) {
   }
 }
 
+Step Step::At(const std::string& machine) const {
+  Step step = *this;
+  step.message.set_machine(machine);
+  step.has_machine = true;
+  return step;
+}
+
 Remedy Make(std::string text, const Steps& steps, const std::string& machine) {
   Remedy remedy;
   remedy.set_pattern(std::move(text));
   remedy.set_machine(machine);
-  for (const Step& step : steps) *remedy.add_steps() = step.message;
-  if (steps.empty()) remedy.add_steps();
-  for (RemedyStep& step : *remedy.mutable_steps()) step.set_machine(machine);
-  Render(Runner(), "", remedy);
-  return remedy;
+  for (const Step& step : steps)
+    *remedy.add_steps() = step.has_machine ? step.message : step.At(machine).message;
+  if (steps.empty()) remedy.add_steps()->set_machine(machine);
+  return RenderedFor(Runner(), std::move(remedy));
 }
 
 Remedy AtNode(uint32_t id, Do::Action action, std::string text) {
@@ -64,20 +72,34 @@ Remedy Option(std::string text, const std::vector<std::string>& words) {
   return Make(std::move(text), {{Do::SET_OPTION, words}});
 }
 
-std::string Format(const Remedy& remedy, const std::string& indent) {
-  const bool names_host = remedy.host().empty() || remedy.machine().starts_with("host ");
-  std::string text = remedy.text();
-  if (!remedy.machine().empty()) {
-    text =
-        absl::StrCat("at ", remedy.machine(), names_host ? "" : " on " + remedy.host(), ", ", text);
-  }
-  for (const std::string& command : remedy.commands())
-    absl::StrAppend(&text, "\n", indent, command);
-  return text;
-}
-
 bool IsPod(const Runner& runner) {
   return runner.kind() == Runner::STORAGE_POD || runner.kind() == Runner::CLIENT_POD;
+}
+
+Runner CheckedRunner(const Runner& reported, const std::string& restricted_host) {
+  constexpr size_t kNameBytesMax = 253, kDirectoryBytesMax = 512;
+  const auto is_name = [](const std::string& name) {
+    const auto is_plain = [](unsigned char c) {
+      return absl::ascii_isalnum(c) || c == '-' || c == '.';
+    };
+    return name.size() <= kNameBytesMax && !name.starts_with('-') &&
+           std::ranges::all_of(name, is_plain);
+  };
+  Runner runner;
+  if (!Runner::Kind_IsValid(reported.kind())) return runner;
+  const bool is_restricted = !restricted_host.empty();
+  runner.set_kind(is_restricted && IsPod(reported) ? Runner::CLIENT_POD : reported.kind());
+  if (const std::string& directory = reported.directory(); !directory.empty()) {
+    const bool is_path = directory.size() <= kDirectoryBytesMax && directory.starts_with('/') &&
+                         std::ranges::none_of(directory, absl::ascii_iscntrl);
+    runner.set_directory(is_path ? directory : "DIRECTORY");
+  }
+  if (is_name(reported.kubernetes_namespace()))
+    runner.set_kubernetes_namespace(reported.kubernetes_namespace());
+  const std::string& node = reported.kubernetes_node();
+  const bool is_own = restricted_host == node || restricted_host == node + model::kClientHostSuffix;
+  if (is_name(node) && (!is_restricted || is_own)) runner.set_kubernetes_node(node);
+  return runner;
 }
 
 Runner& RunnerOfProcess() {

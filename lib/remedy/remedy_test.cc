@@ -27,11 +27,11 @@ Runner RunnerOf(Runner::Kind kind) {
 }
 
 Remedy Rendered(Runner::Kind kind, Remedy remedy) {
-  Render(RunnerOf(kind), "h1", remedy);
+  Render([kind](const std::string&) { return Place{RunnerOf(kind), "h1"}; }, remedy);
   return remedy;
 }
 
-// A remedy is rendered step by step, so this covers every remedy.
+// tests/remedies does the same with the remedies that the product has.
 TEST(RemedyTest, EveryStepRendersForEveryRunner) {
   const std::set<int> only_in_text = {Do::BY_HAND, Do::WAIT, Do::REPAIR_HOST, Do::REPAIR_NETWORK,
                                       Do::SUPPLY_DRIVE};
@@ -84,8 +84,7 @@ TEST(RemedyTest, ARestartForEachRunner) {
 TEST(RemedyTest, APodOnAnUnknownNodeIsNotAllPods) {
   Runner runner;
   runner.set_kind(Runner::STORAGE_POD);
-  Remedy remedy = Make("restart it", {{Do::RESTART, {kNode}}});
-  Render(runner, "", remedy);
+  const Remedy remedy = RenderedFor(runner, Make("restart it", {{Do::RESTART, {kNode}}}));
   EXPECT_THAT(remedy.commands(), ElementsAre(testing::EndsWith("spec.nodeName=NODE")));
 }
 
@@ -107,6 +106,66 @@ TEST(RemedyTest, CommandsRunWhereTheHostHasItsFiles) {
   EXPECT_THAT(
       Rendered(Runner::STORAGE_POD, remedy).commands(1),
       testing::MatchesRegex("kubectl -n ns exec .*nodeName=n1.* -- storpoolctl metadata share /m"));
+}
+
+TEST(RemedyTest, EachStepIsRenderedForItsOwnHost) {
+  const Step restart(Do::RESTART, {kNode});
+  Remedy remedy = Make("restart them",
+                       {restart, Step("storpoolctl status").At(""), restart.At("node 2"),
+                        restart.At("node 2"), restart},
+                       "node 1");
+  const auto place_of = [](const std::string& machine) {
+    if (machine == "node 1") return Place{RunnerOf(Runner::SYSTEMD), "h1"};
+    return Place{RunnerOf(Runner::LIBRARY), machine.empty() ? "" : "h2"};
+  };
+  Render(place_of, remedy);
+  EXPECT_EQ(remedy.host(), "h1");
+  EXPECT_EQ(remedy.steps(1).host(), "");
+  EXPECT_EQ(remedy.steps(2).host(), "h2");
+  EXPECT_THAT(remedy.commands(),
+              ElementsAre("systemctl restart storpool_node", "storpoolctl status",
+                          "# at node 2 on h2:", HasSubstr("embeds"), HasSubstr("embeds"),
+                          "# at node 1 on h1:", "systemctl restart storpool_node"));
+}
+
+TEST(RemedyTest, ACommandInTheTextIsNotRepeated) {
+  const Remedy remedy =
+      Make("run '{command}', then '{words}'",
+           {"storpoolctl cluster renumber", "storpoolctl explain", "storpoolctl status"});
+  EXPECT_EQ(remedy.text(), "run 'storpoolctl cluster renumber', then 'explain'");
+  EXPECT_THAT(remedy.commands(), ElementsAre("storpoolctl status"));
+  EXPECT_THAT(Rendered(Runner::CLUSTER_RUN, remedy).text(), HasSubstr("renumber directory"));
+}
+
+TEST(RemedyTest, ASettingIsNamedAsItsHostHasIt) {
+  const Remedy remedy = Make("{}", {Setting("STORPOOL_NODE_DISK_KEY")}, "node 1");
+  EXPECT_THAT(remedy.steps(0).placeholders(), IsEmpty());
+  EXPECT_EQ(remedy.text(), "STORPOOL_NODE_DISK_KEY");
+  EXPECT_EQ(Rendered(Runner::CLUSTER_RUN, remedy).text(),
+            "STORPOOL_NODE_DISK_KEY in '/srv/my host/storpool.conf'");
+  EXPECT_EQ(Rendered(Runner::STORAGE_POD, remedy).text(),
+            "the chart's value settings.STORPOOL_NODE_DISK_KEY");
+  EXPECT_EQ(Rendered(Runner::LIBRARY, remedy).text(), "the option disk_key");
+}
+
+TEST(RemedyTest, AReportedRunnerIsChecked) {
+  Runner pod = RunnerOf(Runner::STORAGE_POD);
+  EXPECT_EQ(CheckedRunner(pod, "").DebugString(), pod.DebugString());
+  EXPECT_EQ(CheckedRunner(pod, "n1").kubernetes_node(), "n1");
+  EXPECT_EQ(CheckedRunner(pod, "n1-client").kubernetes_node(), "n1");
+  EXPECT_EQ(CheckedRunner(pod, "n1-client").kind(), Runner::CLIENT_POD);
+  EXPECT_EQ(CheckedRunner(pod, "n2-client").kubernetes_node(), "");
+  for (const std::string& bad :
+       {std::string("a; b"), std::string("-A"), std::string("/a\nb"), std::string("a,b=c"),
+        std::string(254, 'a'), "/" + std::string(512, 'a')}) {
+    pod.set_directory(bad);
+    pod.set_kubernetes_namespace(bad);
+    pod.set_kubernetes_node(bad);
+    EXPECT_EQ(CheckedRunner(pod, "").ShortDebugString(),
+              "kind: STORAGE_POD directory: \"DIRECTORY\"");
+  }
+  pod.set_kind(Runner::Kind(Runner::Kind_MAX + 1));
+  EXPECT_EQ(CheckedRunner(pod, "").ByteSizeLong(), 0u);
 }
 
 TEST(RemedyTest, AValueIsOneWordAndNoPlaceholder) {
@@ -144,8 +203,8 @@ TEST(RefusalTest, EachSideRendersItsOwnSteps) {
   EXPECT_EQ(refusal.message(),
             "it is in use; see 'journalctl -u storpool_node', or add 'port PORT' to move");
 
-  const absl::Status sent = RenderForHosts(
-      refusal, [](Remedy& remedy) { Render(RunnerOf(Runner::LIBRARY), "h1", remedy); });
+  const absl::Status sent =
+      RenderForHosts(refusal, [](Remedy& remedy) { remedy = Rendered(Runner::LIBRARY, remedy); });
   const absl::Status shown = RenderForCaller(sent, RunnerOf(Runner::STORAGE_POD));
   EXPECT_EQ(shown.message(),
             "it is in use; see the log of the program that embeds it, or set cluster.port to move");
@@ -153,6 +212,19 @@ TEST(RefusalTest, EachSideRendersItsOwnSteps) {
   EXPECT_EQ(shown.GetPayload("other"), absl::Cord("kept"));
   EXPECT_EQ(RemediesOf(shown).size(), 2);
   EXPECT_TRUE(RenderForCaller(absl::OkStatus(), Runner()).ok());
+}
+
+TEST(RefusalTest, OnlyTheAdviceIsWordedAgain) {
+  const absl::Status sent =
+      Advise(absl::AbortedError("add 'port PORT' failed"), Option("{}", {"port", "PORT"}));
+  const absl::Status received = WithRemedies(absl::AbortedError(sent.message()), RemediesOf(sent));
+  const Runner pod = RunnerOf(Runner::STORAGE_POD);
+  EXPECT_EQ(RenderForCaller(Advise(received, "{}", {Do::REPEAT}), pod).message(),
+            "add 'port PORT' failed; set cluster.port; wait for the pod");
+
+  absl::Status extended = absl::AbortedError(absl::StrCat("host h1: ", sent.message()));
+  sent.ForEachPayload([&](auto url, const auto& payload) { extended.SetPayload(url, payload); });
+  EXPECT_EQ(RenderForCaller(extended, pod).message(), extended.message());
 }
 
 TEST(RefusalTest, APodErasesADriveByWhatItHolds) {

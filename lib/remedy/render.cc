@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "lib/remedy/remedy.h"
@@ -20,6 +21,9 @@ bool IsCommand(const RemedyStep& step, const char* first, const char* second) {
   return step.action() == Do::STORPOOLCTL && step.words_size() > 1 && step.words(0) == first &&
          step.words(1) == second;
 }
+
+// Of the daemons, rather than an option of a request.
+bool IsSetting(const RemedyStep& step) { return FirstWord(step).starts_with("STORPOOL_"); }
 
 std::string CommandOf(const RemedyStep& step) {
   const auto quote = [](std::string* out, const std::string& word) { *out += ShellWord(word); };
@@ -50,6 +54,7 @@ Lines ForSystemd(const RemedyStep& step) {
     case Do::RESERVE_CORES:
       return std::vector<std::string>{"storpoolctl cg conf", "systemctl daemon-reload"};
     case Do::SET_OPTION:
+      if (IsSetting(step)) return Line(units);
       if (FirstWord(step) == "disks") return Line("'lsblk' lists the drives");
       return Line("add '" + (FirstWord(step) == "erase" ? "erase" : units) + "'");
     case Do::REPEAT:
@@ -86,6 +91,9 @@ Lines ForClusterRun(const RemedyStep& step, const std::string& directory) {
                                               "/", WordsOf(step), ".log"))));
     case Do::RESERVE_CORES:
       return Line("# keep other programs off its cores, such as with taskset");
+    case Do::SET_OPTION:
+      if (!IsSetting(step) || directory.empty()) return ForSystemd(step);
+      return Line(WordsOf(step) + " in " + ShellWord(directory + "/storpool.conf"));
     default:
       return ForSystemd(step);
   }
@@ -93,6 +101,8 @@ Lines ForClusterRun(const RemedyStep& step, const std::string& directory) {
 
 std::string OptionInChart(const RemedyStep& step) {
   const std::string option = FirstWord(step);
+  if (option == "STORPOOL_NODE_DISKS") return "this node's drives in cluster.nodes";
+  if (IsSetting(step)) return "the chart's value settings." + option;
   if (option == "port") return "set cluster.port";
   if (option == "hostname") return "rename the node";
   if (option == "disks") return "correct cluster.nodes, or the node's annotation";
@@ -120,7 +130,8 @@ Lines ForPod(const RemedyStep& step, const Runner& runner) {
   switch (step.action()) {
     case Do::STORPOOLCTL:
     case Do::PROGRAM:
-      if (IsCommand(step, "cluster", "renumber")) return Line("# the pod does that when it starts");
+      // The pod does that when it starts.
+      if (IsCommand(step, "cluster", "renumber")) return Line(kubectl + " delete" + selector);
       if (step.machine().empty()) return Line(CommandOf(step));
       return Line(absl::StrCat(kubectl, " exec ", pod, " -- ", CommandOf(step)));
     case Do::START:
@@ -164,6 +175,10 @@ Lines ForLibrary(const RemedyStep& step) {
     case Do::RESERVE_CORES:
       return ForClusterRun(step, "");
     case Do::SET_OPTION:
+      if (IsSetting(step)) {
+        return Line("the option " +
+                    absl::AsciiStrToLower(absl::StrReplaceAll(option, {{"STORPOOL_NODE_", ""}})));
+      }
       if (option == "erase") return Line("erase the drive");
       return option == "disks" ? ForSystemd(step) : Line("set the option " + option);
     case Do::REPEAT:
@@ -173,35 +188,78 @@ Lines ForLibrary(const RemedyStep& step) {
   }
 }
 
+Lines LinesOf(const RemedyStep& step, const Runner& runner) {
+  if (IsPod(runner)) return ForPod(step, runner);
+  if (runner.kind() == Runner::CLUSTER_RUN) return ForClusterRun(step, runner.directory());
+  return runner.kind() == Runner::LIBRARY ? ForLibrary(step) : ForSystemd(step);
+}
+
+std::string Where(const std::string& machine, const std::string& host) {
+  return "at " + machine + (host.empty() || machine.starts_with("host ") ? "" : " on " + host);
+}
+
+bool FillFirst(std::string& text, std::string_view mark, const std::string& words) {
+  const size_t at = text.find(mark);
+  if (at != std::string::npos) text.replace(at, mark.size(), words);
+  return at != std::string::npos;
+}
+
+// False if the step belongs among the commands.
+bool PutIntoText(const RemedyStep& step, const std::string& line, std::string& text) {
+  switch (step.action()) {
+    case Do::READ_LOG:
+    case Do::SET_OPTION:
+    case Do::REPEAT:
+      FillFirst(text, "{}", line);
+      return true;
+    case Do::STORPOOLCTL:
+    case Do::PROGRAM:
+      return FillFirst(text, "{command}", line) || FillFirst(text, "{words}", WordsOf(step));
+    default:
+      return false;
+  }
+}
+
 }  // namespace
 
-void Render(const Runner& runner, const std::string& host, Remedy& remedy) {
+void Render(const std::function<Place(const std::string& machine)>& place_of, Remedy& remedy) {
+  remedy.set_host(place_of(remedy.machine()).host);
   if (remedy.steps().empty()) return;  // from an older release
-  remedy.set_host(host);
   remedy.set_text(remedy.pattern());
   remedy.clear_commands();
   bool is_possible = true;
+  std::string machine = remedy.machine();  // where the reader is
   for (RemedyStep& step : *remedy.mutable_steps()) {
-    step.set_host(host);
-    const Lines lines = IsPod(runner)                      ? ForPod(step, runner)
-                        : runner.kind() == Runner::LIBRARY ? ForLibrary(step)
-                        : runner.kind() == Runner::CLUSTER_RUN
-                            ? ForClusterRun(step, runner.directory())
-                            : ForSystemd(step);
-    if (!lines) {
-      is_possible = false;
-    } else if (step.action() == Do::READ_LOG || step.action() == Do::SET_OPTION ||
-               step.action() == Do::REPEAT) {
-      absl::StrReplaceAll({{"{}", lines->front()}}, remedy.mutable_text());
-    } else {
-      remedy.mutable_commands()->Add(lines->begin(), lines->end());
+    const Place place = place_of(step.machine());
+    step.set_host(place.host);
+    const Lines lines = LinesOf(step, place.runner);
+    is_possible = is_possible && lines;
+    if (!lines || lines->empty() || PutIntoText(step, lines->front(), *remedy.mutable_text()))
+      continue;
+    if (!step.machine().empty() && step.machine() != machine) {
+      machine = step.machine();
+      remedy.add_commands("# " + Where(machine, place.host) + ":");
     }
+    remedy.mutable_commands()->Add(lines->begin(), lines->end());
   }
   if (is_possible) return;
   remedy.clear_commands();
   absl::StrAppend(
       remedy.mutable_text(),
       " (not possible in a pod; see the limits in docs/integrations/kubernetes-storage.md)");
+}
+
+Remedy RenderedFor(const Runner& runner, Remedy remedy) {
+  Render([&runner](const std::string&) { return Place{runner, ""}; }, remedy);
+  return remedy;
+}
+
+std::string Format(const Remedy& remedy, const std::string& indent) {
+  std::string text = remedy.machine().empty() ? "" : Where(remedy.machine(), remedy.host()) + ", ";
+  text += remedy.text();
+  for (const std::string& command : remedy.commands())
+    absl::StrAppend(&text, "\n", indent, command);
+  return text;
 }
 
 }  // namespace storpool::remedy

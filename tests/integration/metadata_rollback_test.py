@@ -132,7 +132,6 @@ class MetadataRollbackTest(unittest.TestCase):
         with OldLevelCluster() as cluster:
             self.roll_back(cluster, halts=True)
             daemons, newcomer = [cluster.metadata, *cluster.nodes.values()], Newcomer(cluster)
-            newcomer.by_hand["stop metadata and all nodes"] = lambda: [p.stop() for p in daemons]
             rebuilt = os.path.join(cluster.folder, "rebuilt")
             newcomer.apply("metadata-rolled-back", "rebuild", CLUSTER_FILE=cluster.cluster_file,
                            NEW_FOLDER=rebuilt, DISKS=os.path.join(cluster.folder, "disk?01"))

@@ -85,8 +85,13 @@ class Newcomer:
         known = {**self.known, **known}
         if any("NEW_ID" in command for command in remedy["commands"]):
             known = {**self._plug_in_drive(), **known}
-        return "".join(self._run(PLACEHOLDER.sub(lambda word: known[word[0]], command),
-                                 remedy["machine"]) for command in remedy["commands"])
+        printed, machine = "", remedy["machine"]
+        for command in remedy["commands"]:
+            if place := re.fullmatch(r"# at (.*?)(?: on \S+)?:", command):
+                machine = place[1]
+            else:
+                printed += self._run(PLACEHOLDER.sub(lambda word: known[word[0]], command), machine)
+        return printed
 
     def _plug_in_drive(self) -> dict[str, str]:
         self.drives += 1
@@ -118,7 +123,7 @@ class Newcomer:
             return
         process = self.daemons.get(machine) or next(
             one for one in self.cluster.processes() if name_of(one) == machine.replace(" ", ""))
-        if command == f"systemctl disable --now storpool_{process.role}":
+        if re.fullmatch(f"systemctl (stop|disable --now) storpool_{process.role}", command):
             process.stop()
             return
         assert command == f"systemctl restart storpool_{process.role}", (command, machine)

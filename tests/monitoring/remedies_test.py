@@ -148,7 +148,6 @@ class RemediesTest(RemedyCase):
             if any(record["kind"] == "announced" for record in batch["records"]):
                 file.rot(batch["offset"] + 100)
         node.start()
-        self.newcomer.by_hand["stop the node"] = node.stop
         self.newcomer.apply("disk-(missing|failed)", "repaired copy", PATH=file.path, NEW_PATH=copy)
         node.set_flags(disks=f"{copy},{node.disks[1]}")
         node.start()

@@ -241,6 +241,20 @@ TEST(RestrictedHostTest, ReportsOfMembersAndOtherIdsDisconnectIt) {
   EXPECT_FALSE(IsVictimHarmed(host));
 }
 
+TEST(RestrictedHostTest, ItsRemediesNameNoOtherPod) {
+  HostileHost host(/*is_restricted=*/true);
+  host.change_sent = [](const std::string& from, ToMetadata& message) {
+    if (from != "client11" || !message.has_register_()) return;
+    message.mutable_register_()->mutable_runner()->set_kind(Runner::STORAGE_POD);
+    message.mutable_register_()->mutable_runner()->set_kubernetes_node("other");
+  };
+  host.client().Crash();
+  host.client().Start();
+  const auto record = [&] { return host.state().FindClient(HostileHost::kClient); };
+  ASSERT_TRUE(host.Happens([&] { return record()->has_runner(); }));
+  EXPECT_EQ(record()->runner().ShortDebugString(), "kind: CLIENT_POD");
+}
+
 TEST(RestrictedHostTest, ARemovedHostIsToldToStop) {
   HostileHost host(/*is_restricted=*/true);
   const std::string name =

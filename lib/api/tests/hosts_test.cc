@@ -10,6 +10,9 @@
 
 #include "lib/api/metadata_group.h"
 #include "lib/api/testing/api_fixture.h"
+#include "lib/metadata/leader/live/sections.h"
+#include "lib/metadata/state/command_level.h"
+#include "lib/model/cluster_level.h"
 #include "lib/remedy/refusal.h"
 
 namespace storpool::api {
@@ -187,6 +190,46 @@ TEST_F(HostsTest, ARemedyIsRenderedForWhatRunsItsDaemon) {
   EXPECT_THAT(restart.text(), HasSubstr("kubectl -n ns logs"));
   EXPECT_EQ(restart.steps(0).action(), RemedyStep::RESTART);
   EXPECT_EQ(restart.steps(0).host(), "h4");
+}
+
+TEST_F(OldLevelHostsTest, ARunnerIsNotStoredBelowItsLevel) {
+  metadata::Command command;
+  command.mutable_raise_cluster_level()->set_to(model::kRunnersLevel - 1);
+  cluster.leader().Propose(command, [](const auto&) {});
+  Run(1);
+  ASSERT_EQ(cluster.state().cluster_level(), model::kRunnersLevel - 1);
+  cluster.node(4).runner.set_kind(Runner::LIBRARY);
+  cluster.client(2).runner.set_kind(Runner::LIBRARY);
+  Restart(cluster.node(4), "h4");
+  Restart(cluster.client(2), "h4");
+  EXPECT_EQ(Info("h4").status(), HostInfo::UP);
+  EXPECT_FALSE(cluster.state().FindNode(4)->has_runner());
+  EXPECT_FALSE(cluster.state().FindClient(2)->has_runner());
+
+  command.mutable_node_joined()->mutable_runner();
+  EXPECT_EQ(metadata::LevelOf(command), model::kRunnersLevel);
+  command.mutable_client_joined()->mutable_runner();
+  EXPECT_EQ(metadata::LevelOf(command), model::kRunnersLevel);
+}
+
+TEST_F(HostsTest, ANewLeaderKnowsTheRunnerOfAHostThatIsDown) {
+  cluster.node(4).runner.set_kind(Runner::STORAGE_POD);
+  cluster.node(4).runner.set_kubernetes_namespace("ns; true");
+  cluster.node(4).runner.set_kubernetes_node("worker");
+  cluster.client(2).runner.set_kind(Runner::LIBRARY);
+  Restart(cluster.node(4), "h4");
+  Restart(cluster.client(2), "h4");
+  cluster.node(4).Kill(/*refused=*/true);
+  cluster.client(2).Kill(/*refused=*/true);
+  FailOver();
+  Run(20);
+  const Finding down = FindingOf("node-down");
+  ASSERT_FALSE(down.remedies().empty());
+  EXPECT_THAT(down.remedies(0).commands(),
+              ElementsAre(testing::MatchesRegex("kubectl -n NAMESPACE delete .*=worker")));
+  EXPECT_EQ(cluster.state().FindClient(2)->runner().kind(), Runner::LIBRARY);
+  const Section shared = metadata::SectionsAbove(cluster.state(), "disks", 0).at(0);
+  EXPECT_FALSE(shared.disks().nodes(3).has_runner());
 }
 
 TEST_F(HostsTest, ANewLeaderAssumesItsOwnRunnerForAHostThatIsDown) {

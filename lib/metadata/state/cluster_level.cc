@@ -6,6 +6,7 @@
 #include "absl/strings/str_join.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/model/cluster_level.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::metadata {
 namespace {
@@ -41,18 +42,18 @@ absl::Status CheckRaise(const Records& r, const RaiseClusterLevel& c) {
     names.resize(kNamesShown);
     names.push_back(absl::StrCat(more, " more"));
   }
-  return Busy(absl::StrCat("feature level ", c.to(), " is not supported by the programs of ",
-                           absl::StrJoin(names, ", "),
-                           "; upgrade and start them, or forget those that do not come back: "
-                           "'service ",
-                           first, " forget'"));
+  return remedy::Advise(
+      Busy(absl::StrCat("feature level ", c.to(), " is not supported by the programs of ",
+                        absl::StrJoin(names, ", "))),
+      "upgrade and start them, or forget those that do not come back: '{words}'",
+      {remedy::Do::BY_HAND, {"storpoolctl service $0 forget", first}});
 }
 
 absl::Status CheckHasLevel(const Records& r, uint32_t level) {
   if (level <= ClusterLevel(r)) return absl::OkStatus();
-  return Busy(absl::StrCat("this needs feature level ", level,
-                           " of the cluster, which is at level ", ClusterLevel(r),
-                           "; 'metadata level' shows how to raise it"));
+  return remedy::Advise(Busy(absl::StrCat("this needs feature level ", level,
+                                          " of the cluster, which is at level ", ClusterLevel(r))),
+                        "'{words}' shows how to raise it", {"storpoolctl metadata level"});
 }
 
 absl::Status CheckKnowsLevel(const Records& r, uint32_t known) {

@@ -117,6 +117,8 @@ uint32_t LevelOfFields(const Command& command) {
   needs(model::kProjectsLevel, !command.project().empty() || update.has_is_public() ||
                                    !command.create_token().token().project().empty());
   needs(model::kRestrictedHostsLevel, command.client_joined().serial() != 0);
+  needs(model::kRunnersLevel,
+        command.node_joined().has_runner() || command.client_joined().has_runner());
   needs(model::kHostAddressLevel, command.change_host().has_address());
   needs(model::kSitesLevel, command.change_host().has_site() || command.enroll_host().witness() ||
                                 !command.enroll_host().site().empty());

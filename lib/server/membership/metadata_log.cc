@@ -68,16 +68,17 @@ absl::Status CheckNotMoved(const std::string& folder, const MetadataLogFile& fil
                                 {"mv -T $0 $0.old", folder},
                                 {"storpoolctl metadata join TICKET folder $0", folder},
                                 {"chown -R --reference=$0.old $0", folder}};
+  const remedy::Remedy renumber = remedy::Make(
+      "If the address has changed permanently, run '{command}'", {"storpoolctl cluster renumber"});
   const remedy::Remedy by_hand =
       others_have_quorum
           ? remedy::Make("join again", rejoin)
           : remedy::Make("stop all metadata daemons and continue from this one alone",
                          health::RestoreSteps(folder));
   return absl::FailedPreconditionError(absl::StrCat(
-      listens.message(),
-      ". If the address has changed permanently, run 'storpoolctl cluster renumber'; on a host "
-      "that was set up by hand, ",
-      by_hand.text(), ": ", absl::StrJoin(by_hand.commands(), "; ")));
+      listens.message(), ". ", remedy::RenderedFor(remedy::RunnerOfProcess(), renumber).text(),
+      "; on a host that was set up by hand, ", by_hand.text(), ": ",
+      absl::StrJoin(by_hand.commands(), "; ")));
 }
 
 // The log of a cluster is found by its uuid.

@@ -47,7 +47,7 @@ void LogGuard::Backup(api::Done<BackupPieces> done) { commands_.Backup(std::move
 absl::Status LogGuard::Admit(const api::AdminMethod& method) const {
   const MetadataStatusAnswer status = status_();
   // Marked so that the caller tries other daemons: this one may be the only one that is cut off.
-  if (health::IsStalled(status)) return api::MarkUnanswered(metadata::BusyForNow(Explain(status)));
+  if (health::IsStalled(status)) return Explain(absl::StatusCode::kUnavailable, "", status);
   const std::string why = method.log == Log::kSpace ? health::WhySpaceIsReserved(status) : "";
   if (why.empty()) return absl::OkStatus();
   return metadata::InsufficientResources(
@@ -58,20 +58,22 @@ absl::Status LogGuard::WithCause(const absl::Status& outcome) const {
   if (!api::IsUnanswered(outcome) || !absl::IsUnavailable(outcome)) return outcome;
   const MetadataStatusAnswer status = status_();
   if (!health::IsStalled(status)) return outcome;
-  return api::MarkUnanswered(metadata::BusyForNow("metadata has no leader; " + Explain(status)));
+  return Explain(absl::StatusCode::kUnavailable, "metadata has no leader; ", status);
 }
 
-std::string LogGuard::Explain(const MetadataStatusAnswer& status) const {
-  return absl::StrCat("the daemon at ", address_, " reports that ", health::ExplainStall(status));
+absl::Status LogGuard::Explain(absl::StatusCode code, const char* lead,
+                               const MetadataStatusAnswer& status) const {
+  return api::MarkUnanswered(health::ExplainStall(
+      code, absl::StrCat(lead, "the daemon at ", address_, " reports that "), status));
 }
 
 void LogGuard::EndStalledChanges() {
   if (changes_.empty()) return;
   const MetadataStatusAnswer status = status_();
   if (!health::IsStalled(status)) return check_.StartIn(kCheckEvery);
-  const absl::Status unknown = api::MarkUnanswered(absl::UnknownError(
-      "the change may still be committed: check whether it took effect before you retry; " +
-      Explain(status)));
+  const absl::Status unknown = Explain(
+      absl::StatusCode::kUnknown,
+      "the change may still be committed: check whether it took effect before you retry; ", status);
   for (auto& [number, ended] : std::exchange(changes_, {})) ended(unknown);
 }
 

@@ -32,7 +32,8 @@ class LogGuard final : public api::Commands {
  private:
   absl::Status Admit(const api::AdminMethod& method) const;
   absl::Status WithCause(const absl::Status& outcome) const;
-  std::string Explain(const MetadataStatusAnswer& status) const;
+  absl::Status Explain(absl::StatusCode code, const char* lead,
+                       const MetadataStatusAnswer& status) const;
   void EndStalledChanges();
 
   api::Commands& commands_;

@@ -28,7 +28,8 @@ bool Parse(const std::string& name, std::string_view prefix, uint64_t& id) {
 Section Disks(const State& state) {
   Section section;
   DisksSection& content = *section.mutable_disks();
-  for (const auto& [id, node] : state.nodes()) *content.add_nodes() = node;
+  // Restricted hosts read this too.
+  for (const auto& [id, node] : state.nodes()) (*content.add_nodes() = node).clear_runner();
   for (const auto& [id, record] : state.disks()) *content.add_disks() = record.disk();
   if (state.cluster_level() >= model::kRecoveryLevel) {
     content.set_cluster_level(state.cluster_level());

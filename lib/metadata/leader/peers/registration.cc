@@ -13,6 +13,7 @@
 #include "lib/metadata/state/command_level.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/model/cluster_level.h"
+#include "lib/remedy/remedy.h"
 
 namespace storpool::metadata {
 namespace {
@@ -67,6 +68,9 @@ void Registration::OnRegister(const std::shared_ptr<PeerState>& peer, const Regi
   peer->registered = false;
   peer->process = message.process();
   peer->hello = message;
+  const Runner runner =
+      remedy::CheckedRunner(message.runner(), peer->is_restricted() ? message.host() : "");
+  *peer->hello.mutable_runner() = runner;
   peer->kind = message.has_node() ? PeerKind::kNode : PeerKind::kClient;
   peer->id = message.has_node() ? message.node().id() : message.client().id();
   if (const auto refused = rollback_guard_.RefusalOf(*peer)) return Refuse(*peer, *refused);
@@ -76,6 +80,8 @@ void Registration::OnRegister(const std::shared_ptr<PeerState>& peer, const Regi
   const uint64_t host_slot =
       state_.cluster_level() >= model::kRecoveryLevel ? message.host_slot() : 0;
   const std::string host = state_.cluster_level() >= model::kRecoveryLevel ? message.host() : "";
+  const bool stores_runner =
+      state_.cluster_level() >= model::kRunnersLevel && runner.kind() != Runner::KIND_UNSPECIFIED;
   Command command;
   if (message.has_node()) {
     NodeJoined& joined = *command.mutable_node_joined();
@@ -86,6 +92,7 @@ void Registration::OnRegister(const std::shared_ptr<PeerState>& peer, const Regi
     joined.set_process(message.process());
     joined.set_host_slot(host_slot);
     joined.set_host(host);
+    if (stores_runner) *joined.mutable_runner() = runner;
     joined.set_now_seconds(context_.reactor.clock().WallSeconds());
   } else {
     *command.mutable_client_joined()->mutable_client() = message.client();
@@ -93,6 +100,7 @@ void Registration::OnRegister(const std::shared_ptr<PeerState>& peer, const Regi
     command.mutable_client_joined()->set_host_slot(host_slot);
     command.mutable_client_joined()->set_host(host);
     command.mutable_client_joined()->set_serial(peer->serial);
+    if (stores_runner) *command.mutable_client_joined()->mutable_runner() = runner;
   }
   const std::weak_ptr<PeerState> weak = peer;
   const IdGuard::Claimant claim = IdGuard::ClaimantOf(*peer);
@@ -168,9 +176,7 @@ void Registration::Welcome(PeerState& peer) {
   facts.up_since_seconds = context_.reactor.clock().WallSeconds();
   facts.version = peer.hello.version();
   facts.host = peer.hello.host();
-  constexpr size_t kRunnerBytesMax = 1024;  // It is repeated in each remedy.
-  facts.runner =
-      peer.hello.runner().ByteSizeLong() > kRunnerBytesMax ? Runner() : peer.hello.runner();
+  facts.runner = peer.hello.runner();
   facts.is_restricted = peer.is_restricted();
   facts.address = peer.kind == PeerKind::kNode ? peer.hello.node().address()
                                                : peer.hello.client().nbd_address();

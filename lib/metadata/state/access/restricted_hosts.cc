@@ -52,10 +52,8 @@ absl::StatusOr<Host> PlanNewRestrictedHost(const Records& r, const RestrictedJoi
   if (IsHostNameTaken(r, name)) {
     return remedy::Advise(
         ObjectExists("the cluster has a host named " + name),
-        remedy::Option(
-            absl::StrCat("{} or, if this is that host, use the token of 'storpoolctl host ", name,
-                         " rekey'"),
-            {"hostname", "NAME"}));
+        "{} or, if this is that host, use the token of '{command}'",
+        {{remedy::Do::SET_OPTION, {"hostname", "NAME"}}, {"storpoolctl host $0 rekey", name}});
   }
   if (!project.empty() && FindProject(r, project) == nullptr) return NoProject(project);
   SP_RETURN_IF_ERROR(CheckRackName(request.rack()));
@@ -73,9 +71,10 @@ absl::StatusOr<Host> PlanNewRestrictedHost(const Records& r, const RestrictedJoi
 absl::StatusOr<Host> PlanRekey(const Records& r, const JoinTokenRedeemRequest::Restriction& claim) {
   SP_ASSIGN_OR_RETURN(const uint32_t client, ClientToRestrict(r, claim.host()));
   if (MinSerialOf(r, client) > claim.issued_version()) {
-    return absl::UnauthenticatedError(absl::StrCat("this token was used, or host ", claim.host(),
-                                                   " has been revoked since; get another with ",
-                                                   "'storpoolctl host ", claim.host(), " rekey'"));
+    return remedy::Advise(absl::UnauthenticatedError("this token was used, or host " +
+                                                     claim.host() + " has been revoked since"),
+                          "get another with '{command}'",
+                          {{"storpoolctl host $0 rekey", claim.host()}});
   }
   Host host;
   if (const Host* known = FindHost(r, claim.host())) host = *known;
@@ -162,8 +161,9 @@ bool IsRevoked(const Records& r, const Host& host) {
 absl::Status CheckNotRevoked(const Records& r, uint32_t client) {
   const Host* host = RestrictedHostOfClient(r, client);
   if (host == nullptr || !IsRevoked(r, *host)) return absl::OkStatus();
-  return InvalidParam(absl::StrCat("host ", host->name(), " is revoked; to admit it again, run ",
-                                   "'storpoolctl host ", host->name(), " rekey'"));
+  return remedy::Advise(InvalidParam("host " + host->name() + " is revoked"),
+                        "to admit it again, run '{command}'",
+                        {{"storpoolctl host $0 rekey", host->name()}});
 }
 
 absl::StatusOr<uint32_t> ClientToRestrict(const Records& r, const std::string& name) {

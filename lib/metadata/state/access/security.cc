@@ -8,9 +8,14 @@
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/core/versions.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::metadata {
 namespace {
+
+absl::Status SeeRotation(const char* cause) {
+  return remedy::Advise(Busy(cause), "see '{command}'", {"storpoolctl secret rotate status"});
+}
 
 absl::Status AdvanceRotation(const SecretRotation& wanted, SecretRotation& rotation) {
   if (wanted.phase() == SecretRotation::ADD) {
@@ -18,16 +23,17 @@ absl::Status AdvanceRotation(const SecretRotation& wanted, SecretRotation& rotat
     if (wanted.fingerprint() == rotation.fingerprint()) return absl::OkStatus();
     if (rotation.phase() == SecretRotation::SWITCH || wanted.number() < rotation.number() ||
         (rotation.phase() == SecretRotation::RETIRE && wanted.number() == rotation.number())) {
-      return Busy("finish the present rotation first; see 'storpoolctl secret rotate status'");
+      return SeeRotation("finish the present rotation first");
     }
     rotation = wanted;
     return absl::OkStatus();
   }
   if (rotation.phase() == SecretRotation::NONE || wanted.fingerprint() != rotation.fingerprint()) {
-    return Busy("no such rotation has begun; see 'storpoolctl secret rotate status'");
+    return SeeRotation("no such rotation has begun");
   }
   if (wanted.phase() > rotation.phase() + 1) {
-    return Busy("the old secret is still in use; run 'storpoolctl secret rotate switch' first");
+    return remedy::Advise(Busy("the old secret is still in use"), "run '{command}' first",
+                          {"storpoolctl secret rotate switch"});
   }
   rotation.set_phase(std::max(rotation.phase(), wanted.phase()));
   return absl::OkStatus();
@@ -42,16 +48,15 @@ WireEncryption NextWireStep(const SecurityRecord& security) {
 
 absl::Status CheckLockedFor(const Records& r, const std::string& what) {
   if (r.cluster.locked()) return absl::OkStatus();
-  return Busy(absl::StrCat(what, " would be no limit while the cluster serves callers without ",
-                           "credentials; run 'storpoolctl access lock' first"));
+  return remedy::Advise(
+      Busy(what + " would be no limit while the cluster serves callers without credentials"),
+      "run '{command}' first", {"storpoolctl access lock"});
 }
 
 absl::Status CheckNotRotating(const Records& r) {
   const SecretRotation::Phase phase = r.cluster.security().order().rotation().phase();
   if (phase != SecretRotation::ADD && phase != SecretRotation::SWITCH) return absl::OkStatus();
-  return Busy(
-      "nothing can join while the cluster secret is being rotated; see 'storpoolctl secret rotate "
-      "status'");
+  return SeeRotation("nothing can join while the cluster secret is being rotated");
 }
 
 void NoLongerLeftBehind(Records& r, const std::string& member) {

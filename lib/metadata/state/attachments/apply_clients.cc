@@ -67,6 +67,7 @@ absl::Status Apply(Records& r, const ClientJoined& c, Outcome& out) {
   record.set_process(c.process());
   record.set_host(c.host());
   record.set_host_slot(c.host_slot());
+  if (c.has_runner()) *record.mutable_runner() = c.runner();
   record.set_nbd_address(c.client().nbd_address());
   record.set_cluster_level_max(c.client().cluster_level_max());
   if (!new_life) *record.mutable_floors() = known->floors();

@@ -256,6 +256,7 @@ absl::Status Apply(Records& r, const NodeJoined& c, Outcome& out) {
   node.set_up(true);
   node.set_process(c.process());
   node.set_host_slot(c.host_slot());
+  if (c.has_runner()) *node.mutable_runner() = c.runner();
   node.set_cluster_level_max(here.cluster_level_max());
   PutNodeOnHost(r, node, c.host(), out);
   NoLongerLeftBehind(r, absl::StrCat("node ", here.id()));

@@ -43,10 +43,9 @@ absl::Status CheckDisks(const Records& r, const UpdateGroup& c) {
           absl::StrCat("disk ", id, " does not exist; 'disk list' shows all"));
     }
     if (const Node* node = r.nodes.Find(r.disks.Find(id)->disk().node())) {
-      SP_RETURN_IF_ERROR(
-          CheckHasSite(r, node->host(),
-                       remedy::Make(absl::StrCat("first run 'host ", node->host(), " site SITE'"),
-                                    {{"storpoolctl host $0 site SITE", node->host()}})));
+      SP_RETURN_IF_ERROR(CheckHasSite(
+          r, node->host(),
+          remedy::Make("first run '{words}'", {{"storpoolctl host $0 site SITE", node->host()}})));
     }
   }
   const PlacementGroup* group = FindGroup(r, c.name());

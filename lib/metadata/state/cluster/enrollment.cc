@@ -33,34 +33,33 @@ absl::Status CheckNewcomer(const Records& r, const Host& host, const std::string
   if (host.state() == Host::REMOVING) {
     return Busy(absl::StrCat("host ", name, " is being removed; join when that has finished"));
   }
+  const remedy::Step rename(remedy::Do::SET_OPTION, {"hostname", "NAME"}),
+      remove("storpoolctl host $0 remove", name);
   if (host.has_restriction()) {
-    return remedy::Advise(
-        ObjectExists("the cluster has a restricted host named " + name),
-        remedy::Option(absl::StrCat("{}, or first run 'storpoolctl host ", name, " remove'"),
-                       {"hostname", "NAME"}));
+    return remedy::Advise(ObjectExists("the cluster has a restricted host named " + name),
+                          "{}, or first run '{command}'", {rename, remove});
   }
   const auto runs_there = [&name](const auto& entry) { return entry.second.host() == name; };
   const bool has_daemons = std::ranges::any_of(r.nodes.all(), runs_there) ||
                            std::ranges::any_of(r.clients.all(), runs_there);
   if (host.witness() && host.enrollment().address() != address) {
-    return ObjectExists(absl::StrCat("host ", name, " is the witness, at ",
-                                     host.enrollment().address(), "; to replace it, first run ",
-                                     "'storpoolctl host ", name, " remove force'"));
+    return remedy::Advise(
+        ObjectExists("host " + name + " is the witness, at " + host.enrollment().address()),
+        "to replace it, first run '{command}'", {{"storpoolctl host $0 remove force", name}});
   }
   if ((has_daemons || host.has_enrollment()) && host.enrollment().address() != address) {
     return remedy::Advise(
         ObjectExists("the cluster has another host named " + name),
-        remedy::Option(
-            absl::StrCat("if this is that host, wait until it shows as down, and name its drives; "
-                         "otherwise {}, or remove the other one with 'storpoolctl host ",
-                         name, has_daemons ? " remove'" : " forget'"),
-            {"hostname", "NAME"}));
+        "if this is that host, wait until it shows as down, and name its drives; otherwise {}, or "
+        "remove the other one with '{command}'",
+        {rename, has_daemons ? remove : remedy::Step("storpoolctl host $0 forget", name)});
   }
   for (const auto& [key, other] : r.hosts.all()) {
     if (other.name() == name || other.enrollment().address() != address) continue;
-    return ObjectExists(absl::StrCat(address, " belongs to host ", other.name(),
-                                     "; add 'address IP' or, if this is that host, 'hostname ",
-                                     other.name(), "'"));
+    return remedy::Advise(
+        ObjectExists(address + " belongs to host " + other.name()),
+        remedy::Option("{} or, if this is that host, 'hostname " + other.name() + "'",
+                       {"address", "IP"}));
   }
   return absl::OkStatus();
 }
@@ -73,9 +72,10 @@ absl::Status CheckRole(const Records& r, const Host& host, const HostEnrollReque
   }
   const bool has_other_role = !host.enrollment().disks().empty() || !DisksOfHost(r, name).empty();
   if (request.witness() ? has_other_role : host.witness()) {
-    return ObjectExists(absl::StrCat(
-        "host ", name, host.witness() ? " is the witness, so add 'witness'" : " has disks",
-        "; to change its role, first run 'storpoolctl host ", name, " remove'"));
+    return remedy::Advise(
+        ObjectExists("host " + name +
+                     (host.witness() ? " is the witness, so add 'witness'" : " has disks")),
+        "to change its role, first run '{command}'", {{"storpoolctl host $0 remove", name}});
   }
   return request.witness() ? CheckNoOtherWitness(r, name) : absl::OkStatus();
 }

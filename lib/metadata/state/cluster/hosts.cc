@@ -11,6 +11,7 @@
 #include "lib/metadata/state/iscsi/iscsi.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/model/host_name.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::metadata {
 namespace {
@@ -49,8 +50,9 @@ absl::Status CheckHostAddress(std::string_view address) {
 
 absl::Status CheckHostNotRemoved(const Records& r, const std::string& name) {
   if (StateOfHost(r, name) != Host::REMOVED) return absl::OkStatus();
-  return InvalidParam(absl::StrCat("host ", name, " was removed from the cluster; to admit it ",
-                                   "again, run 'storpoolctl host ", name, " forget'"));
+  return remedy::Advise(InvalidParam("host " + name + " was removed from the cluster"),
+                        "to admit it again, run '{command}'",
+                        {{"storpoolctl host $0 forget", name}});
 }
 
 std::set<uint32_t> DisksOfHost(const Records& r, std::string_view name) {
