@@ -158,7 +158,7 @@ class RemediesTest(unittest.TestCase):
         words = words[words.index("storpoolctl") + 1:]
         return self.ask("parse", *(
             VALUES.get(before, "1") if re.match(r"\$\d|[A-Z]{2}", word) else word
-            for before, word in zip(["", *words], words)))[0]
+            for before, word in zip(["", *words], words, strict=False)))[0]
 
     def test_every_remedy_renders_for_every_runner(self):
         impossible = collections.defaultdict(set)
