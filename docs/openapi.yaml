@@ -879,7 +879,13 @@ components:
         error:
           type: object
           required: [name, descr, transient]
-          properties: {name: {type: string}, descr: {type: string}, transient: {type: boolean}}
+          properties:
+            name: {type: string}
+            descr: {type: string}
+            transient: {type: boolean}
+            reason: {type: string, description: Listed in docs/reference/errors.md}
+            objects: {type: array, items: {type: object, required: [kind, name], properties: {kind: {type: string}, name: {type: string}}}}
+            remedies: {type: array, items: {type: object, required: [text, commands, machine, host, steps]}}
     Any: {}
     Change:
       type: object

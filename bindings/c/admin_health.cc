@@ -6,6 +6,7 @@
 #include "bindings/c/arguments.h"
 #include "bindings/c/findings.h"
 #include "bindings/c/storpool_health.h"
+#include "lib/base/reasons.h"
 
 namespace storpool::capi {
 namespace {
@@ -70,7 +71,8 @@ int FindDisk(sp_cluster* cluster, uint32_t id, DiskInfo& found) {
     found = info;
     return SP_OK;
   }
-  return cluster->Failed(SP_ENOENT, absl::StrCat("there is no disk ", id));
+  return cluster->Failed(
+      About({kinds::kDisk, id}, absl::NotFoundError(absl::StrCat("there is no disk ", id))));
 }
 
 extern "C" {

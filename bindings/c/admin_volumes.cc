@@ -49,10 +49,11 @@ int Delete(sp_cluster* cluster, const char* name, bool snapshot) {
 // Metadata's refusal to shrink names the option of the command line. Any other refusal stays.
 int ExplainShrinking(sp_cluster* cluster, const char* name, uint64_t size) {
   const std::string refusal = sp_last_message();
+  const ApiError details = LastDetails();
   VolumeInfoAnswer info;
   if (Stat(cluster, name, info) != SP_OK || info.volume().snapshot() ||
       size >= info.volume().size_bytes()) {
-    return Report(SP_EINVAL, refusal);
+    return Report(SP_EINVAL, refusal, details);
   }
   const Volume& volume = info.volume();
   return Report(SP_EINVAL,

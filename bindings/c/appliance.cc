@@ -208,7 +208,8 @@ int sp_appliance_replace_drive(sp_appliance* appliance, uint32_t old_disk, const
   const int error =
       is_up ? sp_disk_drain(cluster, old_disk, 1) : sp_disk_forget(cluster, old_disk, 0);
   if (error == SP_OK) return error;
-  return Report(error, absl::StrCat("disk ", added, " was added, but ", sp_last_message()));
+  return Report(error, absl::StrCat("disk ", added, " was added, but ", sp_last_message()),
+                storpool::capi::LastDetails());
 }
 
 int sp_appliance_open(sp_appliance* appliance, const char* directory) {

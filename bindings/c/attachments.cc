@@ -1,6 +1,7 @@
 #include "bindings/c/attachments.h"
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/reasons.h"
 #include "lib/model/cluster_level.h"
 #include "storpool/v1/admin.pb.h"
 
@@ -27,7 +28,8 @@ absl::Status Attachments::Attach(const std::string& volume, Access access,
   AttachAnswer answer;
   const absl::Status status = admin_.Call(request, answer, deadline, "attach " + volume);
   // Attached in the other mode: the C API calls that busy.
-  return absl::IsAlreadyExists(status) ? absl::FailedPreconditionError(status.message()) : status;
+  if (!absl::IsAlreadyExists(status)) return status;
+  return WithPayloadsOf(status, absl::FailedPreconditionError(status.message()));
 }
 
 absl::Status Attachments::Detach(const std::string& volume, Deadline deadline) const {

@@ -280,7 +280,9 @@ int sp_cluster::WhyNotWait() const {
 }
 
 int sp_cluster::Failed(const absl::Status& status) {
-  return Failed(storpool::capi::ErrorOf(status), std::string(status.message()));
+  const std::lock_guard lock(mutex_);
+  message_ = std::string(status.message());
+  return Report(status);
 }
 
 int sp_cluster::Failed(int error, std::string_view text) {

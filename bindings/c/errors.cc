@@ -1,15 +1,23 @@
 #include "bindings/c/errors.h"
 
+#include <google/protobuf/util/json_util.h>
+
 #include <cerrno>
 #include <string>
+#include <vector>
 
+#include "bindings/c/findings.h"
 #include "bindings/c/storpool.h"
+#include "lib/base/reasons.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::capi {
 namespace {
 
-// Has no destructor, because the host's own destructors may still call the library.
+// These have no destructors, because the host's own destructors may still call the library.
 thread_local char last_message[2048];
+thread_local char last_details[4096];  // a serialized ApiError
+thread_local int last_details_bytes = 0;
 
 struct Meaning {
   int error;
@@ -78,11 +86,29 @@ int ErrorOf(const absl::Status& status) {
 
 int Report(int error, std::string_view text) {
   last_message[text.copy(last_message, sizeof(last_message) - 1)] = '\0';
+  last_details_bytes = 0;
   return error;
 }
 
+int Report(int error, std::string_view text, ApiError details) {
+  Report(error, text);
+  if (details.ByteSizeLong() > sizeof(last_details)) details.clear_remedies();
+  if (details.SerializeToArray(last_details, sizeof(last_details)))
+    last_details_bytes = details.GetCachedSize();
+  return error;
+}
+
+ApiError LastDetails() {
+  ApiError details;
+  return details.ParseFromArray(last_details, last_details_bytes) ? details : ApiError();
+}
+
 int Report(const absl::Status& status) {
-  return status.ok() ? SP_OK : Report(ErrorOf(status), std::string(status.message()));
+  if (status.ok()) return SP_OK;
+  ApiError details;
+  PutCause(status, details);
+  *details.mutable_remedies() = remedy::RemediesOf(status);
+  return Report(ErrorOf(status), std::string(status.message()), details);
 }
 
 int Missing(std::string_view argument) {
@@ -96,3 +122,18 @@ const char* sp_strerror(int error) { return storpool::capi::MeaningOf(error).tex
 int sp_errno(int error) { return storpool::capi::MeaningOf(error).errno_value; }
 
 const char* sp_last_message(void) { return storpool::capi::last_message; }
+
+void sp_last_error(void (*visit)(void* context, const sp_error_details* details), void* context) {
+  if (visit == nullptr) return;
+  const storpool::ApiError error = storpool::capi::LastDetails();
+  std::vector<sp_error_object> objects;
+  for (const storpool::ErrorObject& object : error.objects())
+    objects.push_back({object.kind().c_str(), object.name().c_str()});
+  storpool::capi::FindingViews views;
+  const std::vector<sp_remedy>& remedies = views.Of(error.remedies());
+  std::string json;
+  if (!google::protobuf::util::MessageToJsonString(error, &json).ok()) json = "{}";
+  const sp_error_details details = {error.reason().c_str(), objects.data(),  objects.size(),
+                                    remedies.data(),        remedies.size(), json.c_str()};
+  visit(context, &details);
+}

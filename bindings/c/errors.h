@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "storpool/v1/admin.pb.h"
 
 namespace storpool::capi {
 
@@ -13,6 +14,9 @@ int ErrorOf(const absl::Status& status);
 // Return the result for a C caller. The text of an error becomes the thread's sp_last_message().
 int Report(int error, std::string_view text);
 int Report(const absl::Status& status);
+// The reason, objects and remedies of `details` become those of sp_last_error().
+int Report(int error, std::string_view text, ApiError details);
+ApiError LastDetails();
 // SP_EINVAL, for a required argument that is null or empty.
 int Missing(std::string_view argument);
 

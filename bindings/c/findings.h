@@ -14,12 +14,16 @@ namespace storpool::capi {
 // The results point into this object and into the findings.
 class FindingViews {
  public:
-  sp_finding Of(const Finding& finding) {
+  const std::vector<sp_remedy>& Of(const google::protobuf::RepeatedPtrField<Finding::Remedy>& all) {
     std::vector<sp_remedy>& remedies = remedies_.emplace_back();
-    for (const Finding::Remedy& remedy : finding.remedies()) {
+    for (const Finding::Remedy& remedy : all) {
       const std::string& commands = commands_.emplace_back(absl::StrJoin(remedy.commands(), "\n"));
       remedies.push_back({remedy.text().c_str(), commands.c_str(), remedy.machine().c_str()});
     }
+    return remedies;
+  }
+  sp_finding Of(const Finding& finding) {
+    const std::vector<sp_remedy>& remedies = Of(finding.remedies());
     return {finding.kind().c_str(), finding.subject().c_str(), finding.host().c_str(),
             finding.severity(),     finding.text().c_str(),    finding.cause().c_str(),
             finding.ends().c_str(), finding.since_seconds(),   remedies.data(),

@@ -11,6 +11,7 @@
 #include "bindings/c/errors.h"
 #include "bindings/c/volume.h"
 #include "lib/base/check.h"
+#include "lib/base/reasons.h"
 
 namespace storpool::capi {
 namespace {
@@ -28,7 +29,8 @@ absl::Status Detach(sp_volume& volume) {
   const int64_t timeout_ms = volume.timeout_ms;
   const absl::Status status = attachments.Detach(
       volume.identity, DeadlineIn(timeout_ms < 0 ? kDetachMs : std::min(timeout_ms, kDetachMs)));
-  if (absl::IsNotFound(status) || rpc::HasReason(status, "leaseEnded")) return absl::OkStatus();
+  if (absl::IsNotFound(status) || ErrorReason(status) == reasons::kLeaseEnded)
+    return absl::OkStatus();
   if (absl::IsDeadlineExceeded(status)) {
     volume.cluster.KeepDetaching(attachments, volume.name, volume.identity);
     return absl::DeadlineExceededError(absl::StrCat(
@@ -72,7 +74,8 @@ absl::Status Attach(sp_volume& volume, Deadline deadline) {
                               : cluster.client()->AwaitRegistered(LeftUntil(deadline));
     const Attachments& attachments = volume.attachments.emplace(cluster.attachments());
     if (status.ok()) status = attachments.Attach(volume.name, volume.access, deadline);
-    const bool is_lost = rpc::HasReason(status, "leaseEnded") || attachments.client() == ClientId();
+    const bool is_lost =
+        ErrorReason(status) == reasons::kLeaseEnded || attachments.client() == ClientId();
     if (!is_lost || has_renewed || absl::IsDeadlineExceeded(status)) return status;
     SP_RETURN_IF_ERROR(cluster.RenewLease(attachments, deadline));
   }

@@ -66,7 +66,7 @@ extern "C" {
 #endif
 
 /* The version of this header: major << 16 | minor. */
-#define SP_VERSION 0x00000003u
+#define SP_VERSION 0x00000004u
 /* That of the library in use. Less than SP_VERSION: functions of this header may be missing. */
 uint32_t sp_version(void);
 
@@ -103,6 +103,33 @@ int sp_errno(int error);
  * NULL. Valid until this thread next calls the library.
  */
 const char* sp_last_message(void);
+
+typedef struct sp_remedy {
+  const char* text;
+  const char* commands; /* for a shell, one on each line; words in capitals are placeholders */
+  const char* machine;  /* where to run them, such as "node 3"; "": anywhere */
+} sp_remedy;
+
+typedef struct sp_error_object {
+  const char* kind; /* "volume" */
+  const char* name; /* its name, ID or path */
+} sp_error_object;
+
+/* See docs/reference/errors.md. Later releases may add members at the end. */
+typedef struct sp_error_details {
+  const char* reason; /* "writeLocked"; "": none */
+  const sp_error_object* objects;
+  size_t object_count;
+  const sp_remedy* remedies;
+  size_t remedy_count;
+  const char* json; /* the same fields of ApiError, in which remedies also have their steps */
+} sp_error_details;
+
+/*
+ * What programs can read of the failure that sp_last_message() describes. Calls `visit` once; the
+ * details are valid until it returns. Since version 4.
+ */
+void sp_last_error(void (*visit)(void* context, const sp_error_details* details), void* context);
 
 /* ------------------------------------------------------------------------------------ logging */
 

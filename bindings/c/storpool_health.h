@@ -21,12 +21,6 @@ enum sp_severity {
   SP_CRITICAL = 4  /* I/O blocks or data is lost, or would be after one more failure */
 };
 
-typedef struct sp_remedy {
-  const char* text;
-  const char* commands; /* for a shell, one on each line; words in capitals are placeholders */
-  const char* machine;  /* where to run them, such as "node 3"; "": anywhere */
-} sp_remedy;
-
 /* Something that is wrong. docs/operations/troubleshooting.md lists the kinds. */
 typedef struct sp_finding {
   const char* kind;    /* "disk-failed" */

@@ -268,6 +268,15 @@ TEST_F(ClusterTest, ErrorsNameTheirCauseOnEachThread) {
     EXPECT_THAT(cluster_.GetVolume("other"), FailsWith(kNotFound, "other"));
   }).join();
   EXPECT_THAT(sp_last_message(), HasSubstr("mine"));
+  const ErrorDetails details = detail::LastError(SP_ENOENT).details();
+  ASSERT_EQ(details.objects.size(), 1u);
+  EXPECT_EQ(details.objects[0].kind + " " + details.objects[0].name, "volume mine");
+  EXPECT_EQ(cluster_.Call("Attach", R"({"volume": "db", "client": 77, "rights": "READ_ONLY"})")
+                .error()
+                .details()
+                .reason,
+            "noSuchClient");
+  EXPECT_EQ(cluster_.Call("Watch").error().details().json, "{}");
 }
 
 TEST_F(ClusterTest, ErrorsCallAVolumeByItsName) {

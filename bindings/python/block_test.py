@@ -134,6 +134,7 @@ class BlockTest(unittest.TestCase):
         with self.assertRaisesRegex(self.block.NotFoundError, "absent") as caught:
             self.cluster.volumes["absent"]
         self.assertEqual(caught.exception.errno, errno.ENOENT)
+        self.assertEqual(caught.exception.objects, [{"kind": "volume", "name": "absent"}])
         create = self.cluster.volumes.create
         self.assertRaises(FileExistsError, create, self.name, "1G", template="t")
         for name, size in (("a\0b", MIB), ("a", -MIB), ("a", (1 << 64) + MIB), ("a", "1 ton")):

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/base/assign_or_return.h"
+#include "lib/base/reasons.h"
 #include "lib/remedy/refusal.h"
 #include "lib/rpc/admin_call.h"
 #include "lib/rpc/channel.h"
@@ -97,12 +98,13 @@ absl::Status WithNote(const absl::Status& status, const std::string& note) {
 ApiError ApiErrorOf(const absl::Status& status) {
   ApiError error;
   const absl::optional<absl::Cord> payload = status.GetPayload(kPayload);
-  if (payload.has_value() && error.ParseFromString(std::string(*payload))) return error;
-  error.Clear();
-  error.set_name(NameOf(status.code()));
-  error.set_descr(std::string(status.message()));
-  *error.mutable_remedies() = remedy::RemediesOf(status);
-  error.set_transient(status.code() == absl::StatusCode::kUnavailable);
+  if (!payload.has_value() || !error.ParseFromString(std::string(*payload))) {
+    error.set_name(NameOf(status.code()));
+    error.set_transient(status.code() == absl::StatusCode::kUnavailable);
+    PutCause(status, error);
+    *error.mutable_remedies() = remedy::RemediesOf(status);
+  }
+  error.set_descr(std::string(status.message()));  // It may have gained a context.
   return error;
 }
 

@@ -14,6 +14,7 @@
 #include "cli/words/values.h"
 #include "lib/base/fullness.h"
 #include "lib/base/limits.h"
+#include "lib/base/reasons.h"
 #include "lib/base/size.h"
 #include "lib/json/disks.h"
 
@@ -225,8 +226,9 @@ absl::StatusOr<Output> ShowDisk(Session& session, const Arguments& arguments) {
   const auto it = std::ranges::find_if(
       all, [&](const DiskInfo& info) { return info.disk().id() == arguments.Id("ID"); });
   if (it == all.end()) {
-    return absl::NotFoundError(
-        absl::StrCat("there is no disk ", arguments.Id("ID"), "; disk list shows all"));
+    return About({kinds::kDisk, arguments.Id("ID")},
+                 absl::NotFoundError(absl::StrCat("there is no disk ", arguments.Id("ID"),
+                                                  "; disk list shows all")));
   }
   const Disk& disk = it->disk();
   const DriveHealth& health = it->health();

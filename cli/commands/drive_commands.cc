@@ -7,6 +7,7 @@
 #include "cli/commands/commands.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
+#include "lib/base/reasons.h"
 
 namespace storpool::cli {
 namespace {
@@ -26,12 +27,9 @@ absl::Status Then(Session& session, const Request& request, DiskAddAnswer& added
     added.set_generation(answer->generation());
     return absl::OkStatus();
   }
-  absl::Status status(
-      answer.status().code(),
-      absl::StrCat("disk ", added.disk(), " was added, but ", answer.status().message()));
-  answer.status().ForEachPayload(
-      [&](absl::string_view name, const absl::Cord& value) { status.SetPayload(name, value); });
-  return status;
+  const absl::Status& why = answer.status();
+  return WithPayloadsOf(
+      why, {why.code(), absl::StrCat("disk ", added.disk(), " was added, but ", why.message())});
 }
 
 absl::Status PutInto(Session& session, const std::string& group, DiskAddAnswer& added) {
@@ -77,7 +75,8 @@ absl::StatusOr<Output> ReplaceDrive(Session& session, const Arguments& arguments
   const auto old = std::ranges::find_if(
       disks->disks(), [id](const DiskInfo& info) { return info.disk().id() == id; });
   if (old == disks->disks().end()) {
-    return absl::NotFoundError(absl::StrCat("there is no disk ", id, "; disk list shows all"));
+    return About({kinds::kDisk, id}, absl::NotFoundError(absl::StrCat("there is no disk ", id,
+                                                                      "; disk list shows all")));
   }
   const bool is_up = old->disk().state() == Disk::UP;
   // The new one may have its path, or its id.

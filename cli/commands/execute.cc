@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "cli/commands/commands.h"
@@ -16,7 +15,6 @@
 #include "cli/words/parser.h"
 #include "cli/words/rewording.h"
 #include "lib/json/changes.h"
-#include "lib/json/health.h"
 #include "lib/remedy/remedy.h"
 #include "lib/server/process/program.h"
 
@@ -32,11 +30,7 @@ void Report(const ApiError& error, Form form, World& world, const std::string& w
   for (const Finding::Remedy& remedy : error.remedies()) {
     if (!remedy.commands().empty()) world.err << "  " << remedy::Format(remedy, "    ") << "\n";
   }
-  if (form != Form::kJson) return;
-  json::Json body = json::JsonOf(error);
-  for (const Finding::Remedy& remedy : error.remedies())
-    body["error"]["remedies"].push_back(json::JsonOf(remedy));
-  world.out << json::JsonText(body) << "\n";
+  if (form == Form::kJson) world.out << json::JsonText(json::JsonOf(error)) << "\n";
 }
 
 // Tables print global ids without the ~ that tells them from names: "there is no local.one.1".
@@ -47,7 +41,7 @@ std::string GlobalIdHint(const ApiError& error, const std::vector<Word>& words) 
   for (const Word& word : words) {
     const std::vector<std::string> parts = absl::StrSplit(word.text, '.');
     if (parts.size() != 3 || !std::ranges::all_of(parts, is_part)) continue;
-    if (!absl::StrContains(error.descr(), word.text)) continue;
+    if (std::ranges::count(error.objects(), word.text, &ErrorObject::name) == 0) continue;
     return absl::StrCat("; if that is a global id, write ~", word.text);
   }
   return "";

@@ -17,6 +17,7 @@
 #include "cli/output/text.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
+#include "lib/base/reasons.h"
 #include "lib/base/size.h"
 #include "lib/model/names.h"
 
@@ -158,8 +159,8 @@ absl::StatusOr<Volume> CreateImportVolume(Session& session, const Arguments& arg
   const std::string name = arguments.Text("NAME");
   SP_RETURN_IF_ERROR(model::ValidateVolumeName(name));
   if (FetchVolume(session, name, /*snapshot=*/true).ok()) {
-    return absl::AlreadyExistsError(
-        absl::StrCat("snapshot ", name, " exists: choose another name"));
+    return About({kinds::kSnapshot, name}, absl::AlreadyExistsError(absl::StrCat(
+                                               "snapshot ", name, " exists: choose another name")));
   }
   VolumeCreateRequest request;
   request.set_name(name.substr(0, kNameBytesMax - sizeof kImportSuffix) + kImportSuffix);

@@ -9,6 +9,7 @@
 #include "cli/output/table.h"
 #include "cli/words/values.h"
 #include "lib/base/limits.h"
+#include "lib/base/reasons.h"
 #include "lib/json/disks.h"
 
 namespace storpool::cli {
@@ -78,7 +79,8 @@ absl::StatusOr<Output> ShowScrub(Session& session, uint32_t id) {
   const auto it = std::ranges::find_if(disks->disks(),
                                        [id](const DiskInfo& one) { return one.disk().id() == id; });
   if (it == disks->disks().end()) {
-    return absl::NotFoundError(absl::StrCat("there is no disk ", id, "; disk list shows all"));
+    return About({kinds::kDisk, id}, absl::NotFoundError(absl::StrCat("there is no disk ", id,
+                                                                      "; disk list shows all")));
   }
   const DiskInfo& info = *it;
   if (!info.has_scrub() && info.disk().state() == Disk::UP) {

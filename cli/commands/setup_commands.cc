@@ -13,6 +13,7 @@
 #include "lib/api/join_token.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/base/reasons.h"
 #include "lib/embed/disks/disk_key.h"
 #include "lib/host/admission.h"
 #include "lib/host/leave.h"
@@ -32,9 +33,9 @@ absl::StatusOr<Output> WithNamedError(absl::StatusOr<Output> output) {
     case absl::StatusCode::kFailedPrecondition:
     case absl::StatusCode::kNotFound:
     case absl::StatusCode::kPermissionDenied:
-      return absl::InvalidArgumentError(output.status().message());
+      return WithPayloadsOf(output.status(), absl::InvalidArgumentError(output.status().message()));
     case absl::StatusCode::kDeadlineExceeded:
-      return absl::UnavailableError(output.status().message());
+      return WithPayloadsOf(output.status(), absl::UnavailableError(output.status().message()));
     default:
       return output;
   }

@@ -4,6 +4,7 @@
 #include "cli/commands/policy.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
+#include "lib/base/reasons.h"
 #include "lib/base/size.h"
 #include "lib/json/placement.h"
 #include "lib/model/cluster_level.h"
@@ -151,9 +152,10 @@ absl::StatusOr<Output> MakeOrChangeTemplate(Session& session, const Arguments& a
   }
   // With propagate too: a new one has nothing to propagate to.
   if (!arguments.Has("replication") || arguments.Has("rename")) {
-    return absl::NotFoundError(
-        absl::StrCat("there is no template ", name, "; template ", name,
-                     " create replication N ... creates one, template list shows all"));
+    return About({kinds::kTemplate, name},
+                 absl::NotFoundError(absl::StrCat(
+                     "there is no template ", name, "; template ", name,
+                     " create replication N ... creates one, template list shows all")));
   }
   return MakeTemplate(session, arguments);
 }

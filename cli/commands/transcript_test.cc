@@ -358,7 +358,7 @@ TEST_F(Transcript, AFileOfCommandsNamesTheLineOfAnError) {
   EXPECT_EQ(RunArguments({"-jf-"}), kDoesNotExist);
   EXPECT_EQ(out_.str(),
             "{\"error\":{\"name\":\"objectDoesNotExist\",\"descr\":\"there is no missing\","
-            "\"transient\":false}}\n");
+            "\"transient\":false,\"objects\":[{\"kind\":\"volume\",\"name\":\"missing\"}]}}\n");
 }
 
 TEST_F(Transcript, AFileOfCommandsIsReadHoweverItWasSaved) {

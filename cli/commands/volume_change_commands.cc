@@ -4,6 +4,7 @@
 #include "absl/strings/str_cat.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/policy.h"
+#include "lib/control/released_texts.h"
 #include "lib/json/volumes.h"
 
 namespace storpool::cli {
@@ -117,7 +118,7 @@ absl::StatusOr<Output> CancelMove(Session& session, const Arguments& arguments) 
   if (request.discard_writes() && !Confirmed(session, loss)) return Declined();
   const absl::StatusOr<ChangeAnswer> answer = session.admin.Call(request);
   // Older metadata passes over the field.
-  if (answer.ok() && answer->info().starts_with("nothing changed")) {
+  if (answer.ok() && control::HasChangedNothing(answer->info())) {
     return absl::UnimplementedError(
         "metadata runs a release that cannot cancel moves; upgrade it, or move the volume back");
   }

@@ -240,7 +240,12 @@ grpc::Status FakeAdmin::Asked(const char* method, const google::protobuf::Messag
     return rpc::StatusOf(grpc::StatusCode::UNAVAILABLE, std::move(error));
   }
   if (named.starts_with("missing")) {
-    return Error(grpc::StatusCode::NOT_FOUND, "objectDoesNotExist", "there is no " + named);
+    ApiError error;
+    error.set_name("objectDoesNotExist");
+    error.set_descr("there is no " + named);
+    error.add_objects()->set_kind("volume");
+    error.mutable_objects(0)->set_name(named);
+    return rpc::StatusOf(grpc::StatusCode::NOT_FOUND, std::move(error));
   }
   if (named == "taken") {
     return Error(grpc::StatusCode::ALREADY_EXISTS, "objectExists", "there is a taken already");

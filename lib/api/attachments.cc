@@ -229,6 +229,7 @@ void Admin::Call(const ClientStatusRequest& request, Done<ClientStatusAnswer> do
   if (request.client() != 0 && (state().FindClient(request.client()) == nullptr ||
                                 !metadata::OwnsClient(state(), project, request.client()))) {
     return done(metadata::ObjectDoesNotExist(
+        {kinds::kClient, request.client()},
         absl::StrCat("client ", request.client(), " does not exist; see service list")));
   }
   const auto all = [this, project, id = request.client()](const metadata::State& s,

@@ -90,7 +90,10 @@ void Admin::Call(const DiskListRequest&, Done<DiskListAnswer> done) {
   for (const auto& [id, record] : state().disks()) {
     DiskInfo* info = answer.add_disks();
     *info->mutable_disk() = record.disk();
-    info->mutable_disk()->set_state_reason(health::ReasonOf(record, state(), live()));
+    const health::DiskReason why = health::ReasonOf(record, state(), live());
+    info->mutable_disk()->set_state_reason(why.text);
+    if (!why.text.empty() && state().cluster_level() >= model::kCausesLevel)
+      *info->mutable_disk()->mutable_state_cause() = why.cause;
     const uint32_t disk = record.disk().id();
     if (record.disk().state() != Disk::UP) {
       info->set_left_generation(record.left_generation());
@@ -168,7 +171,7 @@ void Admin::Call(const DiskScrubRequest& request, Done<ChangeAnswer> done) {
   const metadata::DiskRecord* disk = state().FindDisk(id);
   if (disk == nullptr) {
     return done(metadata::ObjectDoesNotExist(
-        absl::StrCat("there is no disk ", id, "; disk list shows all")));
+        {kinds::kDisk, id}, absl::StrCat("there is no disk ", id, "; disk list shows all")));
   }
   if (request.action() == SCRUB_ACTION_UNSPECIFIED || !ScrubAction_IsValid(request.action())) {
     return done(
@@ -219,6 +222,7 @@ void Admin::Call(const PlacementGroupListRequest& request, Done<PlacementGroupLi
   }
   if (!request.name().empty() && answer.groups().empty()) {
     return done(metadata::ObjectDoesNotExist(
+        {kinds::kPlacementGroup, request.name()},
         absl::StrCat("there is no placementGroup ", request.name(), "; see placementGroup list")));
   }
   answer.set_generation(generation());

@@ -16,7 +16,7 @@ constexpr size_t kPathBytesMax = 4096;
 
 absl::Status NoSuchDisk(uint32_t id) {
   return metadata::ObjectDoesNotExist(
-      absl::StrCat("there is no disk ", id, "; disk list shows all"));
+      {kinds::kDisk, id}, absl::StrCat("there is no disk ", id, "; disk list shows all"));
 }
 
 absl::Status StatusOf(uint32_t node, const DriveAnswer& answer) {
@@ -56,7 +56,7 @@ void Order(metadata::Leader& leader, uint32_t node, const DriveOrder& order, Don
               "node ", node,
               " has not finished; the drive may be unresponsive; see the node's log")));
         }
-        if (answer->code() != 0) return done(StatusOf(node, *answer));
+        if (answer->code() != 0) return done(WithCause(answer->cause(), StatusOf(node, *answer)));
         Answer made = make(*answer);
         made.set_generation(leader.state().cluster().generation());
         done(std::move(made));
@@ -69,6 +69,7 @@ void Order(metadata::Leader& leader, uint32_t node, const DriveOrder& order, Don
 void Admin::Call(const DiskAddRequest& request, Done<DiskAddAnswer> done) {
   if (state().FindNode(request.node()) == nullptr) {
     return done(metadata::ObjectDoesNotExist(
+        {kinds::kNode, request.node()},
         absl::StrCat("there is no node ", request.node(), "; service list shows all")));
   }
   const std::string& path = request.path();

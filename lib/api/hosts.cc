@@ -22,7 +22,7 @@ absl::StatusOr<HostInfo> FindInHosts(const health::HostsView& view, const std::s
   health::Hosts hosts = health::AllHosts(view);
   if (hosts.contains(name)) return std::move(hosts[name]);
   return metadata::ObjectDoesNotExist(
-      absl::StrCat("host ", name, " does not exist; 'host list' shows all"));
+      {kinds::kHost, name}, absl::StrCat("host ", name, " does not exist; 'host list' shows all"));
 }
 
 metadata::Command HostStep(const std::string& name, ChangeHost::Step step) {

@@ -134,7 +134,8 @@ void Admin::Call(const RestrictedJoinRequest& request, Done<RestrictedJoinAnswer
       metadata::RestrictedHostOfToken(state(), request.token_digest()) == nullptr &&
       InfoOfHost(request.name()).value_or(HostInfo()).metadata() != HostInfo::METADATA_NONE) {
     return done(
-        remedy::Advise(metadata::ObjectExists("the cluster has a host named " + request.name()),
+        remedy::Advise(metadata::ObjectExists({kinds::kHost, request.name()},
+                                              "the cluster has a host named " + request.name()),
                        remedy::Option("{}", {"hostname", "NAME"})));
   }
   auto answer = [this, request](Done<RestrictedJoinAnswer>& to) {

@@ -74,6 +74,7 @@ absl::StatusOr<uint32_t> Admin::FindClient(const std::string& name, uint32_t id,
     SP_RETURN_IF_ERROR(metadata::CheckNotRevoked(state(), host->restriction().client()));
   }
   return metadata::ObjectDoesNotExist(
+      {kinds::kClient, name},
       project.empty()
           ? absl::StrCat("no client is named ", name, "; see service list")
           : absl::StrCat("no client of project ", project, " is named ", name,

@@ -102,6 +102,7 @@ void Admin::Call(const TemplateListRequest& request, Done<TemplateListAnswer> do
   }
   if (!request.name().empty() && answer.templates().empty()) {
     return done(metadata::ObjectDoesNotExist(
+        {kinds::kTemplate, request.name()},
         absl::StrCat("there is no template ", request.name(), "; see template list")));
   }
   answer.set_generation(generation());

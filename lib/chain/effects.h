@@ -211,6 +211,7 @@ struct LevelFailed {
   Epoch epoch;
   DiskId disk;
   std::string reason;
+  bool steps_down = false;  // it may still serve if no other member can (4.19)
 };
 // Head: this open epoch has hardly a version left (5.1); metadata names the chain again.
 struct EpochEnds {

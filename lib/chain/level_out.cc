@@ -10,11 +10,12 @@ namespace {
 
 using model::Member;
 
-void Fail(ReplicaState& s, DiskId disk, std::string reason, Effects& out) {
+void Fail(ReplicaState& s, DiskId disk, std::string reason, Effects& out, bool steps_down = false) {
   s.level_out.failed = true;
   out.Add(LevelFailed{s.epoch, disk,
                       "chain " + ToString(s.chain) + ": disk " + std::to_string(disk.value()) +
-                          " " + std::move(reason)});
+                          " " + std::move(reason),
+                      steps_down});
 }
 
 // Served in the last opened config, with the same store ever since (R13).
@@ -111,10 +112,10 @@ void DecideLevel(ReplicaState& s, Effects& out) {
     if (m.role != model::Role::kServing) continue;
     const wire::Adopted& reported = s.level_out.members[m.disk].adopted;
     if (reported.store != m.store) return Fail(s, m.disk, "has another store than named", out);
-    // A damaged member reports no D. Metadata recognizes these words (leader/naming.cc).
+    // A damaged member reports no D. Released metadata recognizes these words.
     if (reported.damaged && reported.common.durable != Version() &&
         reported.common.durable >= committed) {
-      return Fail(s, m.disk, "steps down for a resync", out);
+      return Fail(s, m.disk, "steps down for a resync", out, /*steps_down=*/true);
     }
     if (reported.damaged) return Fail(s, m.disk, "has lost records that were durable", out);
     if (!IsFormer(s, m)) continue;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/base/check.h"
+#include "lib/base/reasons.h"
 
 namespace storpool::chunkstore {
 namespace {
@@ -286,12 +287,13 @@ void ChunkStoreImpl::AppendWitness() {
 void ChunkStoreImpl::OnDeviceFailed(const absl::Status& status) {
   core_.Wake();
   if (!core_.ok()) return;
-  core_.failure = absl::Status(status.code(), "disk " + std::to_string(identity_.disk.value()) +
-                                                  " failed: " + std::string(status.message()));
+  const std::string id = std::to_string(identity_.disk.value());
+  core_.failure = About({kinds::kDisk, id}, WithContext("disk " + id + " failed", status));
   if (absl::IsCancelled(status) || absl::IsAborted(status) || NeedsIndexRepair(status)) {
     core_.failure = status;
   } else {
-    core_.Log(env::LogLevel::kError, "failed: " + status.ToString());
+    core_.Log(env::LogLevel::kError,
+              "failed: " + status.ToString(absl::StatusToStringMode::kWithNoExtraData));
   }
   for (const auto& writer : core_.writers()) writer->Fail();
   idle_timer_.Stop();

@@ -4,6 +4,8 @@
 #include <cstring>
 #include <utility>
 
+#include "lib/base/reasons.h"
+
 namespace storpool::chunkstore {
 namespace {
 
@@ -107,7 +109,7 @@ Task Journal::Load(env::Device& disk, env::Device& flash, BufferPool& pool,
   }
   absl::StatusOr<JournalTable> table = DecodeJournalTable(copies.span(), superblock, flash.info());
   if (table.ok()) *journal = std::make_unique<Journal>(disk, flash, pool, std::move(*table));
-  co_return table.status();
+  co_return About({kinds::kJournal, superblock.journal.path()}, table.status());
 }
 
 Journal::Journal(env::Device& disk, env::Device& flash, BufferPool& pool, JournalTable table)

@@ -6,6 +6,7 @@
 #include "lib/client/client.h"
 #include "lib/client/volume/times.h"
 #include "lib/control/convert.h"
+#include "lib/control/released_texts.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::client {
@@ -116,7 +117,7 @@ void Client::OnRefused(const Refused& message) {
   if (!message.final()) {
     register_again_.StartIn(kRegisterAgain);
   } else if (options_.leased) {
-    if (reason.starts_with("client id 0 ")) {  // as metadata without leases puts it
+    if (control::LacksLeases(message)) {
       reason =
           "leased client ids need feature level 4; upgrade the cluster, or configure a client id";
     }

@@ -1,6 +1,7 @@
 #include "lib/csi/cluster.h"
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/reasons.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::csi {
@@ -11,12 +12,12 @@ absl::Status StatusForCsi(const ApiError& error) {
   const std::string& reason = error.reason();
   Code code = Code::kUnavailable;
   if (error.unanswered()) return {code, error.descr()};
-  if (name == "objectDoesNotExist" || reason == "noSuchClient") {
+  if (name == "objectDoesNotExist" || reason == reasons::kNoSuchClient) {
     code = Code::kNotFound;
-  } else if (name == "insufficientResources" || reason == "tooManyAttachments") {
+  } else if (name == "insufficientResources" || reason == reasons::kTooManyAttachments) {
     code = Code::kResourceExhausted;
   } else if (name == "invalidParam") {
-    code = reason == "smallerThanParent" ? Code::kOutOfRange : Code::kInvalidArgument;
+    code = reason == reasons::kSmallerThanParent ? Code::kOutOfRange : Code::kInvalidArgument;
   } else if (name == "objectExists") {
     code = Code::kAlreadyExists;
   } else if (name == "busy") {

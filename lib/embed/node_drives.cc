@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/reasons.h"
 #include "lib/embed/disks/drive_contents.h"
 #include "lib/env/nvme/any_disk.h"
 #include "lib/env/posix/disk_place.h"
@@ -121,9 +122,9 @@ NodeDrives::DiskOpening NodeDrives::Begin(
 
 node::NodeDisk NodeDrives::Take(const std::string& path, DiskOpening& opening) {
   absl::StatusOr<env::DeviceMaker> make = opening.Take();
-  if (!make.ok()) return Missing(path, make.status());
+  if (!make.ok()) return Missing(path, About({kinds::kDrive, path}, make.status()));
   auto made = (*make)(reactor_);
-  if (!made.ok()) return Missing(path, made.status());
+  if (!made.ok()) return Missing(path, About({kinds::kDrive, path}, made.status()));
   options_.log->Log(env::LogLevel::kInfo, "node",
                     absl::StrCat(path, " is driven by ", (*made)->way()));
   const env::DriveFacts facts = (*made)->facts();

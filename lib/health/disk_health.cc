@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/reasons.h"
+#include "lib/control/released_texts.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/placement/policy.h"
 
@@ -24,21 +26,25 @@ bool Name(LostBlock& block, const metadata::State& state) {
 
 }  // namespace
 
-std::string ReasonOf(const metadata::DiskRecord& record, const metadata::State& state,
-                     const metadata::LiveView& live) {
+DiskReason ReasonOf(const metadata::DiskRecord& record, const metadata::State& state,
+                    const metadata::LiveView& live) {
   const Disk& disk = record.disk();
   if (const auto percent = live.opened_percent(disk)) {
-    return absl::StrCat("opening, ", *percent, " %");
+    return {absl::StrCat("opening, ", *percent, " %")};
   }
-  if (const std::string* why = live.locked(disk)) return *why;
-  if (const std::string* why = live.unopened(disk); why && !record.ejected_by_operator())
-    return *why;
+  if (const std::string* why = live.locked(disk)) {
+    DiskReason locked = {*why};
+    locked.cause.set_reason(reasons::kDiskLocked);
+    return locked;
+  }
+  if (const UnopenedDisk* why = live.unopened(disk); why && !record.ejected_by_operator())
+    return {why->reason(), control::CauseOf(*why)};
   const Node* node = state.FindNode(disk.node());
   // It went down with its node, which is back.
   if (disk.state() == Disk::DOWN && node != nullptr && node->up()) {
-    return absl::StrCat("node ", disk.node(), " is running without it; see the node's log");
+    return {absl::StrCat("node ", disk.node(), " is running without it; see the node's log")};
   }
-  return disk.state_reason();
+  return {disk.state_reason(), control::CauseOf(disk)};
 }
 
 DiskScrub WithNames(const DiskScrub& scrub, const metadata::State& state) {

@@ -13,8 +13,12 @@
 namespace storpool::health {
 
 // Of a disk that is not up: why, as far as it is so now.
-std::string ReasonOf(const metadata::DiskRecord& record, const metadata::State& state,
-                     const metadata::LiveView& live);
+struct DiskReason {
+  std::string text;
+  ErrorCause cause = {};
+};
+DiskReason ReasonOf(const metadata::DiskRecord& record, const metadata::State& state,
+                    const metadata::LiveView& live);
 
 // Its lost blocks say whose they are; those of what has been deleted are left out.
 DiskScrub WithNames(const DiskScrub& scrub, const metadata::State& state);

@@ -56,9 +56,8 @@ class Findings {
   std::deque<Finding> all_;
 };
 
-// Ends the advice to start a host that may not have run since metadata was restored.
-inline constexpr char kOldMetadataCaution[] =
-    "; but if it ran metadata before the restore, first move that daemon's directory aside";
+// Ends the advice to start a node that may not have run since metadata was restored; else empty.
+const char* OldMetadataCaution(const metadata::Leader& leader, uint32_t node);
 
 // "node 3".
 std::string Subject(const char* what, uint64_t id);

@@ -3,11 +3,12 @@
 #include <algorithm>
 #include <set>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/base/fullness.h"
+#include "lib/base/reasons.h"
 #include "lib/base/size.h"
+#include "lib/control/released_texts.h"
 #include "lib/health/disk_health.h"
 #include "lib/health/findings.h"
 #include "lib/health/findings_of_journals.h"
@@ -221,8 +222,7 @@ void AddSlowButKept(const metadata::Leader& leader, Findings& findings) {
     const bool of_node = slow.measure == SlowDisk::NODE_LAG;
     const std::string subject = of_node ? Subject("node", slow.node) : Subject("disk", slow.disk);
     if (!subjects.insert(subject).second) continue;
-    const std::string why =
-        slow.of_journal ? absl::StrCat(model::kJournalReason, ": ", slow.why) : slow.why;
+    const std::string why = slow.of_journal ? "its journal: " + slow.why : slow.why;
     FindingDraft draft =
         findings.Add(Finding::WARNING, of_node ? "node-slow" : "disk-slow", subject,
                      absl::StrCat("disk ", slow.disk, " of node ", slow.node,
@@ -251,12 +251,13 @@ bool AddIntactDiskOut(const metadata::Leader& leader, const metadata::DiskRecord
                             WhenRebuilt(leader, disk.id(), now)))
         .Since(record.down_since_seconds());
   };
-  if (absl::StrContains(disk.state_reason(), model::kBackingFullReason)) {
-    AddSpaceRemedy(record, IsJournalReason(disk.state_reason()),
+  const ErrorCause cause = control::CauseOf(disk);
+  if (cause.reason() == reasons::kBackingFull) {
+    AddSpaceRemedy(record, HasObject(cause, kinds::kJournal),
                    add("backing-full", FormatSize(model::kBackingFreeBytesMin) + " are free"));
     return true;
   }
-  if (!metadata::SlowDisks::IsNodeReason(disk.state_reason())) return false;
+  if (cause.reason() != reasons::kNodeSlow) return false;
   AddSlowNodeRemedy(disk.node(), add("node-slow", "the node reacts promptly again"));
   return true;
 }
@@ -301,10 +302,10 @@ void AddDiskOut(const metadata::Leader& leader, const metadata::DiskRecord& reco
                 Findings& findings) {
   const Disk& disk = record.disk();
   const std::string subject = Subject("disk", disk.id()), node = Subject("node", disk.node());
-  const std::string reason = ReasonOf(record, leader.state(), leader.live());
+  const auto [reason, cause] = ReasonOf(record, leader.state(), leader.live());
   const bool by_operator = record.ejected_by_operator();
-  const bool is_slow = metadata::SlowDisks::IsReason(disk.state_reason());
-  const bool is_locked = reason.starts_with(model::kLockedReason);
+  const bool is_slow = control::CauseOf(disk).reason() == reasons::kDiskSlow;
+  const bool is_locked = cause.reason() == reasons::kDiskLocked;
   const char* kind = by_operator                  ? "disk-ejected"
                      : is_locked                  ? "disk-locked"
                      : disk.state() == Disk::DOWN ? "disk-missing"
@@ -332,7 +333,7 @@ void AddDiskOut(const metadata::Leader& leader, const metadata::DiskRecord& reco
                   {"storpoolctl disk add PATH server $0", disk.node()}},
                  node);
     return;
-  } else if (IsJournalReason(reason)) {
+  } else if (HasObject(cause, kinds::kJournal)) {
     return AddJournalRemedies(record, /*has_last_copies=*/last_copies > 0, draft);
   } else {
     draft.Remedy("check the drive (cable, bay, 'dmesg'), then restart the node to test it",
@@ -372,7 +373,7 @@ Findings OfDisks(const metadata::Leader& leader, Instant now, StatusAnswer& answ
     } else if (live.opened_percent(disk) && !record.ejected_by_operator()) {
       findings
           .Add(Finding::DEGRADED, "disk-opening", Subject("disk", id),
-               absl::StrCat("disk ", id, " is ", ReasonOf(record, state, live)))
+               absl::StrCat("disk ", id, " is ", ReasonOf(record, state, live).text))
           .Because("its node has started and is replaying the disk's log or upgrading its format")
           .Until("it is open")
           .Remedy("wait", {Do::WAIT});

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/health/hosts.h"
+#include "lib/metadata/state/chains/maintenance.h"
 
 namespace storpool::health {
 namespace {
@@ -28,7 +29,11 @@ std::string HostToRemedy(const Finding& finding) {
 // `node` is its "node-down"; `secret` its "secret-missed", or nullptr.
 Finding HostDown(const Machines& machines, const Finding& node, const Finding* secret) {
   const std::string &name = node.host(), subject = "host " + name;
-  const bool is_planned = node.text().find("for maintenance") != std::string::npos;
+  uint32_t id = 0;
+  for (const auto& [key, one] : machines.leader().state().nodes()) {
+    if (Subject("node", key) == node.subject()) id = one.id();
+  }
+  const bool is_planned = metadata::MaintenanceOf(machines.leader().state(), id) != nullptr;
   Findings made;
   FindingDraft draft =
       made.Add(Finding::DEGRADED, "host-down", subject,
@@ -39,10 +44,9 @@ Finding HostDown(const Machines& machines, const Finding& node, const Finding* s
       .Until(node.ends())
       .Since(node.since_seconds());
   if (secret != nullptr) draft.Remedy(secret->remedies(0));
-  const bool needs_caution = node.remedies(0).text().ends_with(kOldMetadataCaution);
   draft
       .Remedy(absl::StrCat("switch it on, or fix its network, and start its daemons",
-                           needs_caution ? kOldMetadataCaution : ""),
+                           OldMetadataCaution(machines.leader(), id)),
               {Do::REPAIR_HOST, {Do::RESTART, {remedy::kMetadata, remedy::kNode, remedy::kClient}}},
               subject)
       .Remedy("if its address has changed", {"storpoolctl cluster renumber"}, subject)

@@ -2,11 +2,9 @@
 
 #include <vector>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/base/size.h"
-#include "lib/model/backing_space.h"
 
 namespace storpool::health {
 namespace {
@@ -50,10 +48,6 @@ void AddAgingJournal(const metadata::DiskRecord& record, const DiskJournal& jour
 }
 
 }  // namespace
-
-bool IsJournalReason(const std::string& reason) {
-  return absl::StrContains(reason, model::kJournalReason);
-}
 
 Finding::Remedy JournalReplacement(const metadata::DiskRecord& record, std::string text) {
   const Disk& disk = record.disk();

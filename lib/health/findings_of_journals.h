@@ -8,8 +8,6 @@
 
 namespace storpool::health {
 
-// Of a disk that is out.
-bool IsJournalReason(const std::string& reason);
 Finding::Remedy JournalReplacement(
     const metadata::DiskRecord& record,
     std::string text = "give the disk another journal, or record a new path of its own");

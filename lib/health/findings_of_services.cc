@@ -37,9 +37,6 @@ void AddNodeDown(const metadata::Leader& leader, uint32_t node, const std::vecto
     since = std::max(since, leader.state().FindDisk(disk)->down_since_seconds());
   }
   forget.push_back({"storpoolctl service node $0 forget", node});
-  const bool may_have_missed_restore =
-      metadata::JumpsBefore(leader.state().cluster().version_base()) > 0 &&
-      leader.live().node(node).registered_at == Instant();
   findings
       .Add(Finding::DEGRADED, "node-down", subject,
            subject + (maintenance != nullptr ? " is down for maintenance"
@@ -47,8 +44,7 @@ void AddNodeDown(const metadata::Leader& leader, uint32_t node, const std::vecto
       .Because(WhyNodeIsDown(leader.live(), node))
       .Until("the node is back; " + WhenRebuilt(leader, disks.front(), now))
       .Since(since)
-      .Remedy(absl::StrCat("restart it; if that fails, see {}",
-                           may_have_missed_restore ? kOldMetadataCaution : ""),
+      .Remedy(absl::StrCat("restart it; if that fails, see {}", OldMetadataCaution(leader, node)),
               {{Do::RESTART, {remedy::kNode}}, {Do::READ_LOG, {remedy::kNode}}}, subject)
       .Remedy("if it is permanently lost, forget it", forget);
 }
@@ -104,6 +100,14 @@ void AddBadLink(const std::string& ends, const std::string& complaint, const std
 }
 
 }  // namespace
+
+const char* OldMetadataCaution(const metadata::Leader& leader, uint32_t node) {
+  if (metadata::JumpsBefore(leader.state().cluster().version_base()) == 0 ||
+      leader.live().node(node).registered_at != Instant()) {
+    return "";
+  }
+  return "; but if it ran metadata before the restore, first move that daemon's directory aside";
+}
 
 // A node without disks, or a client without attachments, that is down is missed by nobody.
 Findings OfNodes(const metadata::Leader& leader, Instant now, StatusAnswer& answer) {

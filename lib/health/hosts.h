@@ -33,6 +33,7 @@ class Machines {
   Machines(const HostsView& view, const Hosts& hosts);
   std::string HostOf(const std::string& subject) const;  // empty if unknown
   void Render(Finding::Remedy& remedy) const;
+  const metadata::Leader& leader() const { return view_.leader; }
 
  private:
   Runner RunnerOf(const std::string& machine, const std::string& host) const;

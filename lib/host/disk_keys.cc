@@ -7,14 +7,14 @@
 #include <optional>
 #include <vector>
 
-#include "absl/strings/ascii.h"
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/embed/disks/disk_key.h"
 #include "lib/embed/disks/drive_contents.h"
+#include "lib/json/json.h"
 #include "lib/server/process/program.h"
 
 namespace storpool::host {
@@ -29,24 +29,32 @@ absl::Status CheckNodeReadsKey(const std::string& source, const embed::ClusterUu
   SP_ASSIGN_OR_RETURN(const Digest key,
                       embed::ReadDiskKey(source, {.cluster = cluster, .disk = disk}));
   const std::string said = daemons
-                               .RunAsNode({"disk", "key", "check", source, "id", absl::StrCat(disk),
-                                           "uuid", embed::FormatUuid(cluster)})
+                               .RunAsNode({"-j", "disk", "key", "check", source, "id",
+                                           absl::StrCat(disk), "uuid", embed::FormatUuid(cluster)})
                                .value_or("");
-  if (absl::StrContains(said, embed::FingerprintOf(key))) return absl::OkStatus();
-  if (absl::StrContains(said, "fingerprint")) {
+  json::Json answer = json::Json::object();
+  for (const absl::string_view line : absl::StrSplit(said, '\n')) {  // with its standard error
+    const auto parsed = json::ParseJson(std::string(line));
+    if (parsed.ok() && parsed->is_object()) answer = *parsed;
+  }
+  const auto text = [&answer](const char* path) {
+    const json::Json::json_pointer field(path);
+    return answer.contains(field) && answer[field].is_string() ? answer[field].get<std::string>()
+                                                               : "";
+  };
+  if (const std::string fingerprint = text("/data/fingerprint"); !fingerprint.empty()) {
+    if (fingerprint == embed::FingerprintOf(key)) return absl::OkStatus();
     return absl::InvalidArgumentError(source + " gives the node another key than this command");
   }
-  constexpr absl::string_view kError = "Error: invalidParam: ";
-  const size_t error = said.rfind(std::string(kError));
-  if (error == std::string::npos) return absl::OkStatus();  // The check itself could not run.
+  // Otherwise the check itself could not run.
+  if (text("/error/name") != "invalidParam") return absl::OkStatus();
   const std::string remedy =
       IsKeyFile(source) ? absl::StrCat("; keep it in /etc/storpool, and chown storpool ", source)
       : source.starts_with("command:")
           ? "; the program runs as the user storpool, in the node's unit"
           : "";
   return absl::InvalidArgumentError(
-      absl::StrCat("the node cannot get its key: ",
-                   absl::StripAsciiWhitespace(said.substr(error + kError.size())), remedy));
+      absl::StrCat("the node cannot get its key: ", text("/error/descr"), remedy));
 }
 
 // A disk of this cluster stays as it is, unless the options demand more, or it is locked.

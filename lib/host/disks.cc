@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/base/reasons.h"
 #include "lib/base/size.h"
 #include "lib/chunkstore/usable_size.h"
 #include "lib/env/nvme/any_disk.h"
@@ -22,7 +23,8 @@ namespace {
 namespace fs = std::filesystem;
 
 absl::Status BadDisk(const std::string& path, const std::string& why) {
-  return absl::InvalidArgumentError(absl::StrCat("disk ", path, " ", why));
+  return About({kinds::kDrive, path},
+               absl::InvalidArgumentError(absl::StrCat("disk ", path, " ", why)));
 }
 
 env::DiskPlace PlaceOf(const std::string& path) {

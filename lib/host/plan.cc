@@ -429,7 +429,8 @@ absl::Status TakeEnrollment(const Host::Enrollment& enrollment, bool erase, Host
     if (erase || disk.verdict.is_blank() || disk.id == plan.disk_ids[i]) continue;
     const bool is_foreign = disk.verdict.kind == embed::DriveVerdict::Kind::kForeign;
     const absl::Status refusal = remedy::Advise(
-        absl::AlreadyExistsError(absl::StrCat("disk ", disk.path, " ", disk.verdict.Describe())),
+        About({kinds::kDrive, disk.path}, absl::AlreadyExistsError(absl::StrCat(
+                                              "disk ", disk.path, " ", disk.verdict.Describe()))),
         remedy::Option(
             "choose another one, or {} to destroy that data",
             {"erase", disk.path, is_foreign ? remedy::kForeignData : remedy::kClusterData}));

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "lib/base/reasons.h"
 #include "lib/embed/disks/appliance_disks.h"
 #include "lib/host/daemons.h"
 #include "lib/host/layout.h"
@@ -22,8 +23,8 @@ inline constexpr int kHostPort = 7480;
 inline constexpr int kHostPortMax = 65525;  // a host uses some of the ten ports after its first
 
 // Reasons of refusals, for rpc::HasReason.
-inline constexpr char kHostNameTaken[] = "hostNameTaken";  // only of a restricted host
-inline constexpr char kDiskOfOtherCluster[] = "diskOfOtherCluster";
+using reasons::kDiskOfOtherCluster;
+using reasons::kHostNameTaken;
 
 // What is empty or 0 is chosen.
 struct HostSetupOptions {

@@ -319,6 +319,26 @@ TEST_F(JsonApiTest, ErrorsHaveStorPoolsNames) {
   EXPECT_EQ(Send(Method::kGet, "ClustersList").status, 501u);
 }
 
+TEST_F(JsonApiTest, ErrorsNameTheirObjects) {
+  for (const auto& [call, kind] :
+       std::map<std::string, std::string>{{"Volume", "volume"},
+                                          {"Snapshot", "snapshot"},
+                                          {"VolumeTemplateDescribe", "template"},
+                                          {"PlacementGroupDescribe", "placementGroup"}}) {
+    EXPECT_EQ(Error(Method::kGet, call + "/77").value("objects", Json()).dump(),
+              R"([{"kind":")" + kind + R"(","name":"77"}])");
+  }
+  EXPECT_EQ(Error(Method::kPost, "DiskEject/77").value("objects", Json()).dump(),
+            R"([{"kind":"disk","name":"77"}])");
+  const std::string create = R"({"name":"v","size":1073741824,"template":"t"})";
+  Post("VolumeCreate", create);
+  EXPECT_EQ(Error(Method::kPost, "VolumeCreate", create).value("objects", Json()).dump(),
+            R"([{"kind":"volume","name":"v"}])");
+  EXPECT_EQ(Error(Method::kPost, "VolumesReassignWait", R"([{"volume":"v","rw":[9]}])")
+                .value("reason", ""),
+            "noSuchClient");
+}
+
 TEST_F(JsonApiTest, AVolumeIsNoSnapshotAndASnapshotIsNoVolume) {
   Post("VolumeCreate", R"({"name":"v","size":1073741824,"template":"t"})");
   Post("VolumeSnapshot/v", R"({"name":"s"})");

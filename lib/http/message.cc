@@ -10,6 +10,10 @@ Response ErrorResponse(unsigned status, std::string_view name, std::string_view 
   error.set_name(std::string(name));
   error.set_descr(std::string(descr));
   error.set_transient(transient);
+  return ErrorResponse(status, error, generation);
+}
+
+Response ErrorResponse(unsigned status, const ApiError& error, std::optional<uint64_t> generation) {
   json::Json body = json::JsonOf(error);
   if (generation) body["generation"] = *generation;
   return {status, json::JsonText(body)};

@@ -11,6 +11,10 @@
 
 #include "absl/functional/any_invocable.h"
 
+namespace storpool {
+class ApiError;
+}  // namespace storpool
+
 namespace storpool::http {
 
 enum class Method { kGet, kPost, kOther };
@@ -48,5 +52,6 @@ using Reply = absl::AnyInvocable<void(MakeResponse make)>;
 // of the cluster come with its generation.
 Response ErrorResponse(unsigned status, std::string_view name, std::string_view descr,
                        bool transient, std::optional<uint64_t> generation = std::nullopt);
+Response ErrorResponse(unsigned status, const ApiError& error, std::optional<uint64_t> generation);
 
 }  // namespace storpool::http

@@ -73,9 +73,7 @@ absl::StatusOr<Input> InputOf(const Call& call, const Path& path, const Request&
 }  // namespace
 
 Response ErrorOf(const absl::Status& status, std::optional<uint64_t> generation) {
-  const std::string_view name = metadata::ErrorName(status);
-  return ErrorResponse(HttpStatus(status), name, std::string(status.message()),
-                       status.code() == absl::StatusCode::kUnavailable, generation);
+  return ErrorResponse(HttpStatus(status), metadata::ToApiError(status), generation);
 }
 
 std::variant<ReadyCall, Response> ReadCall(const std::string& cluster, const Request& request) {

@@ -12,7 +12,8 @@ namespace storpool::json {
 
 // {"generation": N, "data": ...}
 Json Envelope(uint64_t generation, Json data);
-// {"error": {"name": ..., "descr": ..., "transient": ...}}
+// {"error": {"name": ..., "descr": ..., "transient": ...}}, and "reason", "objects" and
+// "remedies" if it has any.
 Json JsonOf(const ApiError& error);
 // {"ok": true, "generation": N}, and info if there is any.
 Json JsonOfChange(uint64_t generation, const std::string& info);

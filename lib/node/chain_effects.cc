@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/base/reasons.h"
 #include "lib/control/convert.h"
 #include "lib/node/chain_host.h"
 #include "lib/node/chain_table.h"
@@ -210,6 +211,7 @@ void ChainHost::Do(chain::LevelFailed&& e) {
   failed.set_epoch(e.epoch.value());
   failed.add_without_disks(e.disk.value());
   failed.set_reason(e.reason);
+  failed.mutable_cause()->set_reason(e.steps_down ? reasons::kStepsDown : "");
   services_.Log(env::LogLevel::kDebug,
                 absl::StrCat("chain ", ToString(chain_), " epoch ", e.epoch.value(),
                              " cannot open with disk ", e.disk.value(), ": ", e.reason));

@@ -1,9 +1,11 @@
 #include "lib/node/drive_changes.h"
 
+#include <algorithm>
 #include <optional>
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/limits.h"
+#include "lib/base/reasons.h"
 
 namespace storpool::node {
 namespace {
@@ -16,6 +18,13 @@ constexpr Duration kAnswerFor = Duration::Seconds(10);
 uint32_t DiskOf(const DriveOrder& order) {
   return order.has_remove() ? order.remove()
                             : (order.has_locate() ? order.locate() : order.locate_off());
+}
+
+// An error that has the drive as its object names the path already.
+absl::Status OfDrive(const std::string& path, const absl::Status& why) {
+  const NamedObject drive(kinds::kDrive, path);
+  if (std::ranges::count(ErrorObjects(why), drive) > 0) return why;
+  return About(drive, WithContext(path, why));
 }
 
 }  // namespace
@@ -103,9 +112,7 @@ void DriveChanges::OnDevice(uint64_t order, size_t place, NodeDisk disk) {
     if (order == kNoOrder) Refuse(order, path, joined);
     if (order == kNoOrder && drives_.may_return(place)) return;  // It is tried again.
     // Whoever hears why may initialise it at once, so it is let go first.
-    Leave(place, "it did not open")
-        .answers.emplace_back(
-            order, absl::Status(joined.code(), absl::StrCat(path, ": ", joined.message())));
+    Leave(place, "it did not open").answers.emplace_back(order, OfDrive(path, joined));
   };
   drives_.Open(place, on_opened,
                [this, place](const auto& identity) { return Admit(place, identity); });
@@ -130,11 +137,10 @@ absl::Status DriveChanges::Admit(size_t place, const chunkstore::StoreIdentity& 
 }
 
 void DriveChanges::Refuse(uint64_t order, const std::string& path, const absl::Status& why) {
-  const std::string text = why.message().find(path) == absl::string_view::npos
-                               ? absl::StrCat(path, ": ", why.message())
-                               : std::string(why.message());
-  if (order != kNoOrder) return Answer(order, absl::Status(why.code(), text));
-  reports_.Alarm(absl::StrCat("node ", services_.self.value(), " is running without ", text));
+  const absl::Status refusal = OfDrive(path, why);
+  if (order != kNoOrder) return Answer(order, refusal);
+  reports_.Alarm(
+      absl::StrCat("node ", services_.self.value(), " is running without ", refusal.message()));
 }
 
 void DriveChanges::Locate(uint64_t order, size_t place, bool on) {
@@ -185,6 +191,7 @@ void DriveChanges::Answer(uint64_t order, const absl::Status& status, DiskId dis
   answer.set_id(order);
   answer.set_code(static_cast<uint32_t>(status.code()));
   answer.set_error(Legible(std::string(status.message())));
+  *answer.mutable_cause() = LegibleCause(status);
   answer.set_disk(disk.value());
   answer.set_is_absent(is_absent);
   host_.OnAnswer();

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/reasons.h"
 #include "lib/chunkstore/format/journal.h"
 #include "lib/model/backing_space.h"
 #include "lib/node/reports.h"
@@ -198,8 +199,9 @@ void Drives::Unlock(size_t place, const WatchedDevice* device, const chunkstore:
       locked.set_disk(disk);
       locked.set_reason(Legible(why));
       drive.calm_for = std::min(drive.calm_for, kWaitingRetryMax);
-      return drive.device->GiveUp(absl::PermissionDeniedError(model::kLockedReason + why),
-                                  Duration(), DriveProbe::Test::kNone);
+      return drive.device->GiveUp(
+          Because(reasons::kDiskLocked, absl::PermissionDeniedError("it is locked: " + why)),
+          Duration(), DriveProbe::Test::kNone);
     }
     drive.locked.reset();
     drive.bad_ranges = {};  // Offsets are now those above the encryption.
@@ -259,8 +261,10 @@ void Drives::OpenJournal(size_t place, const WatchedDevice* device,
     drive.lacks_journal = journal.device == nullptr;
     if (drive.lacks_journal) {
       drive.calm_for = std::min(drive.calm_for, kWaitingRetryMax);
-      return drive.device->GiveUp(chunkstore::JournalMissing(identity.journal, journal.missing),
-                                  Duration(), DriveProbe::Test::kNone);
+      return drive.device->GiveUp(
+          About({kinds::kJournal, identity.journal},
+                chunkstore::JournalMissing(identity.journal, journal.missing)),
+          Duration(), DriveProbe::Test::kNone);
     }
     drive.journal_drive = journal;
     drive.given.journal = journal.device;
@@ -292,7 +296,7 @@ void Drives::Recover(size_t place, const WatchedDevice* device) {
         services_.reactor, drive.journal_bad_ranges, [&drive](const absl::Status& why) {
           drive.device->GiveUp(why, Duration(), DriveProbe::Test::kNone);
         });
-    drive.journal->set_name(model::kJournalReason);
+    drive.journal->set_journal(drive.journal_drive.name);
     drive.journal->set_last_copies([&drive] { return drive.device->last_copies(); });
   }
   const chunkstore::ChunkStore::Options store = {
@@ -320,6 +324,7 @@ void Drives::End(size_t place, const WatchedDevice* device, Store store) {
       UnopenedDisk& unopened = drive.unopened.emplace();
       unopened.set_disk(drive.named->value());
       unopened.set_reason(Legible(std::string(store.status().message())));
+      *unopened.mutable_cause() = LegibleCause(store.status());
     }
   }
   std::exchange(drive.opened, nullptr)(std::move(store));

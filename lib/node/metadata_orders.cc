@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/limits.h"
+#include "lib/base/reasons.h"
 #include "lib/control/convert.h"
 #include "lib/model/client_ids.h"
 #include "lib/node/chain_table.h"
@@ -101,7 +102,8 @@ void MetadataSession::OnSlowDisk(const SlowDisk& order) {
                                                                           : kReads;
     WatchedDevice* drive = order.of_journal() ? drives_.journal(disk->id()) : &disk->drive();
     if (drive == nullptr) return;
-    return drive->GiveUp(absl::UnavailableError(order.reason()),
+    const char* reason = test == kNodeLag ? reasons::kNodeSlow : reasons::kDiskSlow;
+    return drive->GiveUp(Because(reason, absl::UnavailableError(order.reason())),
                          Duration::Micros(order.enough_us()), test);
   }
 }

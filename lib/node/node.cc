@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
+#include "lib/base/reasons.h"
 #include "lib/node/node_impl.h"
 
 namespace storpool::node {
@@ -20,10 +21,6 @@ constexpr Duration kStopLook = Duration::Millis(5);
 constexpr Duration kOpenTogether = Duration::Millis(1000);
 // How soon metadata is told of disks that did not open, once it can be told.
 constexpr Duration kTellAgain = Duration::Millis(200);
-
-absl::Status Named(const absl::Status& status, const std::string& what) {
-  return absl::Status(status.code(), absl::StrCat(what, ": ", std::string(status.message())));
-}
 
 }  // namespace
 
@@ -119,7 +116,7 @@ void Node::Impl::OnOpened(size_t place, Drives::Store store) {
   const std::string name = absl::StrCat("disk ", drives_.given(place).name);
   const bool opened = store.ok();
   const absl::Status status =
-      Named(opened ? AddDisk(place, *std::move(store)) : store.status(), name);
+      WithContext(name, opened ? AddDisk(place, *std::move(store)) : store.status());
   --opening_;
   if (stopping_) return;
   if (!opened) unopened_[place] = status;
@@ -190,7 +187,7 @@ void Node::Impl::OnReturned(size_t place, Drives::Store store) {
   const absl::Status status = store.ok() ? Join(place, *std::move(store)) : store.status();
   services_.Log(status.ok() ? env::LogLevel::kInfo : env::LogLevel::kError,
                 status.ok() ? name + " answers again: it returns"
-                            : absl::StrCat(Named(status, name).message(),
+                            : absl::StrCat(name, ": ", status.message(),
                                            "; it stays out, see 'storpoolctl explain'"));
 }
 
@@ -366,7 +363,7 @@ void Node::Impl::CloseAll() {
 
 void Node::Impl::OnClosed(size_t place, const absl::Status& status) {
   if (closing_.erase(place) == 0) return;  // nobody waits for it
-  close_status_.Update(Named(status, absl::StrCat("disk ", drives_.given(place).name)));
+  close_status_.Update(WithContext("disk " + drives_.given(place).name, status));
   if (closing_.empty()) Finish(close_status_);
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/escaping.h"
+#include "lib/base/reasons.h"
 
 namespace storpool::node {
 
@@ -10,6 +11,13 @@ std::string Legible(const std::string& text) {
   Alarm probe;
   probe.set_text(text);
   return Alarm().ParseFromString(probe.SerializeAsString()) ? text : absl::CHexEscape(text);
+}
+
+ErrorCause LegibleCause(const absl::Status& status) {
+  ErrorCause cause;
+  PutCause(status, cause);
+  for (ErrorObject& object : *cause.mutable_objects()) object.set_name(Legible(object.name()));
+  return cause;
 }
 
 Reports::Reports(Services& services, control::MetadataLink& link)
@@ -44,6 +52,7 @@ void Reports::DiskFailed(DiskId disk, const absl::Status& why) {
   ToMetadata message;
   message.mutable_disk_failed()->set_disk(disk.value());
   message.mutable_disk_failed()->set_reason(Legible(std::string(why.message())));
+  *message.mutable_disk_failed()->mutable_cause() = LegibleCause(why);
   message.mutable_disk_failed()->set_removed(absl::IsCancelled(why));
   Send(message);
 }

@@ -18,6 +18,7 @@ namespace storpool::node {
 
 // A path may be any bytes, and metadata could not read a message with a text that is no UTF-8.
 std::string Legible(const std::string& text);
+ErrorCause LegibleCause(const absl::Status& status);
 
 class Reports {
  public:

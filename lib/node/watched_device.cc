@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "lib/model/backing_space.h"
+#include "lib/base/reasons.h"
 
 namespace storpool::node {
 namespace {
@@ -109,18 +109,14 @@ void WatchedDevice::Done(Request* request, const absl::Status& status) {
 }
 
 absl::Status WatchedDevice::Named(const absl::Status& error) const {
-  if (name_.empty()) return error;
-  absl::Status named(error.code(), absl::StrCat(name_, ": ", error.message()));
-  error.ForEachPayload(
-      [&named](auto type, const auto& payload) { named.SetPayload(type, payload); });
-  return named;
+  return journal_ ? About({kinds::kJournal, *journal_}, WithContext("its journal", error)) : error;
 }
 
 void WatchedDevice::OnError(const Request& request, const absl::Status& status) {
   if (request.side == &writes_ && absl::IsResourceExhausted(status)) {
-    return GiveUp(absl::ResourceExhaustedError(
-                      absl::StrCat(model::kBackingFullReason, " (", status.message(), ")")),
-                  Duration(), DriveProbe::Test::kNone);
+    const absl::Status full = absl::ResourceExhaustedError(
+        absl::StrCat("the file system or thin pool under it is full (", status.message(), ")"));
+    return GiveUp(Because(reasons::kBackingFull, full), Duration(), DriveProbe::Test::kNone);
   }
   const Instant now = reactor_.Now();
   if (request.side != &reads_ || !BadRanges::IsSlowError(status, now - request.began)) return;

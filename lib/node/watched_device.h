@@ -11,6 +11,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -39,8 +40,8 @@ class WatchedDevice final : public env::Device {
   const env::DeviceInfo& info() const override { return device_.info(); }
   env::Device::Counters counters() const override { return device_.counters(); }
   void Queue(env::DeviceIo* io) override;
-  // Errors of its requests begin with this.
-  void set_name(std::string name) { name_ = std::move(name); }
+  // It is a disk's journal, and its errors say so.
+  void set_journal(std::string path) { journal_ = std::move(path); }
   // Not called after the device was given up.
   void set_last_copies(std::function<LastCopies()> ask) { last_copies_ = std::move(ask); }
 
@@ -90,7 +91,7 @@ class WatchedDevice final : public env::Device {
   BadRanges& bad_;
   const OnGivenUp on_given_up_;
   std::function<LastCopies()> last_copies_ = [] { return LastCopies::kNone; };
-  std::string name_;
+  std::optional<std::string> journal_;
   absl::Status given_up_;
   Traffic traffic_;
   Side reads_, writes_, discards_;  // writes_: flushes too; discards may take long

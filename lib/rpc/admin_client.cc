@@ -11,6 +11,7 @@
 #include "absl/strings/str_split.h"
 #include "lib/api/admin_methods.h"
 #include "lib/base/check.h"
+#include "lib/base/reasons.h"
 #include "lib/control/leader_search.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/model/cluster_level.h"
@@ -24,7 +25,6 @@
 namespace storpool::rpc {
 namespace {
 
-constexpr char kReasonPayload[] = "storpool.reason";  // as metadata::Because sets it
 using std::chrono::milliseconds;
 using std::chrono::steady_clock;
 
@@ -318,7 +318,7 @@ CallOutcome AdminClient::TryAt(const std::string& address, const Sending& sendin
 }
 
 bool HasReason(const absl::Status& status, const std::string& reason) {
-  return status.GetPayload(kReasonPayload) == absl::Cord(reason);
+  return ErrorReason(status) == reason;
 }
 
 absl::Status AdminClient::InWords(const CallOutcome& outcome, const std::string& what) const {
@@ -326,12 +326,9 @@ absl::Status AdminClient::InWords(const CallOutcome& outcome, const std::string&
   if (outcome.is_answer) {
     // "busy" travels as kUnavailable, which is for metadata that cannot be reached here.
     const bool is_busy = outcome.error.name() == "busy";
-    absl::Status status(is_busy ? absl::StatusCode::kFailedPrecondition : outcome.code,
-                        outcome.error.descr());
-    if (!outcome.error.reason().empty()) {
-      status.SetPayload(kReasonPayload, absl::Cord(outcome.error.reason()));
-    }
-    return remedy::WithRemedies(status, outcome.error.remedies());
+    const absl::Status status(is_busy ? absl::StatusCode::kFailedPrecondition : outcome.code,
+                              outcome.error.descr());
+    return remedy::WithRemedies(WithCause(outcome.error, status), outcome.error.remedies());
   }
   return absl::DeadlineExceededError(absl::StrCat(
       what, ": metadata at ",

@@ -22,6 +22,7 @@
 #include "lib/env/posix/posix_reactor.h"
 #include "lib/metadata/leader/testing/fake_cluster.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/remedy/refusal.h"
 #include "lib/rpc/admin_call.h"
 #include "lib/rpc/api_error.h"
 #include "lib/rpc/command_error.h"
@@ -110,6 +111,33 @@ TEST(ToGrpc, CutsWhatDoesNotFitIntoHeaders) {
   EXPECT_LT(sent.error_details().size() + sent.error_message().size(), 5000u);
   EXPECT_EQ(ErrorOf(sent).descr(), sent.error_message());
   EXPECT_TRUE(sent.error_message().ends_with("\u00e9...")) << sent.error_message();
+}
+
+absl::Status Advised(size_t text_bytes) {
+  const absl::Status busy =
+      About({kinds::kVolume, "a"}, Because(reasons::kWriteLocked, metadata::Busy("locked")));
+  return remedy::Advise(busy, remedy::AtNode(3, remedy::Do::RESTART, std::string(text_bytes, 'x')));
+}
+
+TEST(ToGrpc, AForwardedErrorKeepsReasonObjectsAndRemedies) {
+  for (const size_t text_bytes : {10, 800}) {
+    const absl::Status error = Advised(text_bytes);
+    EXPECT_EQ(metadata::ToApiError(FromGrpc(ToGrpc(error))).DebugString(),
+              metadata::ToApiError(error).DebugString());
+  }
+}
+
+TEST(ToGrpc, ALongErrorKeepsItsSteps) {
+  const grpc::Status sent = ToGrpc(Advised(5000));
+  EXPECT_LT(sent.error_details().size() * 4 / 3 + sent.error_message().size(), 7000u);
+  const ApiError error = ErrorOf(sent);
+  ASSERT_EQ(error.remedies_size(), 1);
+  EXPECT_EQ(error.remedies(0).steps(0).action(), RemedyStep::RESTART);
+  EXPECT_EQ(error.remedies(0).commands_size(), 1);
+  EXPECT_EQ(error.objects_size(), 1);
+  const std::string name(9000, 'x');
+  EXPECT_LT(ToGrpc(metadata::ObjectExists({kinds::kVolume, name}, name)).error_details().size(),
+            3000u);
 }
 
 TEST(ToGrpc, LeavesNoPartOfACommand) {

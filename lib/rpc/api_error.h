@@ -12,7 +12,8 @@
 
 namespace storpool::rpc {
 
-// A sentence that is too long for gRPC's headers is cut.
+// To fit into gRPC's headers, a long sentence is cut. Then these are dropped as far as needed: the
+// second copy of the remedies, their texts, the last remedies, and the objects.
 grpc::Status StatusOf(grpc::StatusCode code, ApiError error);
 
 // The ApiError in the details, or one made from the code for a status from elsewhere.

@@ -22,12 +22,7 @@ grpc::Status ToGrpc(const absl::Status& status) {
   if (const auto details = status.GetPayload(kDetailsUrl)) {
     return {code, std::string(status.message()), std::string(*details)};
   }
-  ApiError error;
-  error.set_name(std::string(metadata::ErrorName(status)));
-  error.set_reason(metadata::ErrorReason(status));
-  error.set_descr(std::string(status.message()));
-  *error.mutable_remedies() = remedy::RemediesOf(status);
-  error.set_transient(status.code() == absl::StatusCode::kUnavailable);
+  ApiError error = metadata::ToApiError(status);
   error.set_unanswered(api::IsUnanswered(status));
   return StatusOf(code, std::move(error));
 }
@@ -40,6 +35,7 @@ absl::Status FromGrpc(const grpc::Status& status) {
     const absl::Status named = make(status.error_message());
     if (named.code() == result.code() && metadata::ErrorName(named) == error.name()) result = named;
   }
+  result = remedy::WithRemedies(WithCause(error, result), error.remedies());
   result.SetPayload(kDetailsUrl, absl::Cord(status.error_details()));
   return error.unanswered() ? api::MarkUnanswered(std::move(result)) : result;
 }

@@ -38,6 +38,13 @@ def wait_for(cluster, disk, status):
     cluster.wait(f"disk {disk} is {status}", lambda: info(cluster, disk)["status"] == status)
 
 
+def error_of(cluster, *words):
+    done = subprocess.run([cluster.programs["storpoolctl"], "-j",
+                           f"--metadata={cluster.metadata_address}", *words],
+                          capture_output=True, check=False)
+    return json.loads(done.stdout)["error"]
+
+
 class Bystander:
     """Writes and reads a volume, one request at a time in each of its chunks, and times them."""
 
@@ -125,6 +132,9 @@ class DrivesTest(unittest.TestCase):
         with RunningCluster(size_mib=64, disk_size="256M", replication=1) as cluster:
             def refused(text, path):
                 self.refused(cluster, text, "disk", "add", path, "server", "1")
+                error = error_of(cluster, "disk", "add", path, "server", "1")
+                self.assertEqual(error["objects"], [{"kind": "drive", "name": path}])
+                self.assertEqual(error["descr"].count(path), 1, error)
 
             junk = os.path.join(cluster.folder, "junk")
             refused("No such file", junk)
@@ -135,6 +145,10 @@ class DrivesTest(unittest.TestCase):
             refused("in use", cluster.nodes[2].disks[0])
             refused("and so is .*disk101", new_disk(cluster, 101))
             refused("and so is one of node 2", new_disk(cluster, 201))
+            taken = new_disk(cluster, 103)
+            error = error_of(cluster, "disk", "init", taken, "id", "104", "cluster",
+                             cluster.cluster_file)
+            self.assertEqual(error["objects"], [{"kind": "drive", "name": taken}])
             self.refused(cluster, "has the only copy", "disk", "101", "remove")
             self.refused(cluster, "is a file, and has no bay", "disk", "101", "locate")
             cluster.ctl("disk", "init", junk, "id", "102", "cluster", cluster.cluster_file)

@@ -6,7 +6,6 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "lib/model/backing_space.h"
 #include "lib/model/cluster_level.h"
 #include "lib/sim/admin_commands.h"
 #include "lib/sim/api_call.h"
@@ -167,7 +166,7 @@ TEST_F(GrowthTest, TheRemedyForAJournalWithoutSpaceNamesTheJournal) {
     if (host != "node2" || !message.has_heartbeat() || !std::exchange(is_full, false)) return;
     message.mutable_disk_failed()->set_disk(201);
     message.mutable_disk_failed()->set_reason(
-        absl::StrCat("disk 201 failed: ", model::kJournalReason, model::kBackingFullReason));
+        "disk 201 failed: its journal: the file system or thin pool under it is full");
   };
   ASSERT_NO_FATAL_FAILURE(Start({.journal_bytes = 26 << 20, .seams = seams}));
   is_full = true;

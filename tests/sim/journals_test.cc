@@ -13,7 +13,7 @@ constexpr uint64_t kJournalBytes = 26 << 20;
 RecoveryScene::Options WithJournals(int nodes, uint32_t copies, Seams seams = {}) {
   return {.nodes = nodes,
           .copies = copies,
-          .level = model::kWriteClaimsLevel,
+          .level = model::kCausesLevel,
           .seams = std::move(seams),
           .journal_bytes = kJournalBytes};
 }

@@ -14,7 +14,22 @@ namespace storpool::inline v1::detail {
 
 using Connection = std::shared_ptr<sp_cluster>;
 
-inline Error LastError(int code) { return {static_cast<ErrorCode>(code), sp_last_message()}; }
+inline Error LastError(int code) {
+  ErrorDetails details;
+  const auto visit = [](void* context, const sp_error_details* from) {
+    ErrorDetails& to = *static_cast<ErrorDetails*>(context);
+    to.reason = from->reason;
+    to.json = from->json;
+    for (size_t i = 0; i < from->object_count; ++i)
+      to.objects.push_back({from->objects[i].kind, from->objects[i].name});
+    for (size_t i = 0; i < from->remedy_count; ++i) {
+      const sp_remedy& remedy = from->remedies[i];
+      to.remedies.push_back({remedy.text, remedy.commands, remedy.machine});
+    }
+  };
+  sp_last_error(visit, &details);
+  return {static_cast<ErrorCode>(code), sp_last_message(), std::move(details)};
+}
 
 inline Result<> Check(int code) { return code == SP_OK ? Result<>() : LastError(code); }
 

@@ -24,10 +24,6 @@ enum class Severity {
   kCritical = SP_CRITICAL,
 };
 
-struct Remedy {
-  std::string text, commands, machine;
-};
-
 struct Finding {
   std::string kind, subject, host;  // "disk-failed", "disk 2"
   Severity severity = Severity::kNote;

@@ -13,6 +13,7 @@
 #include <string>
 #include <utility>
 #include <variant>
+#include <vector>
 
 // The inline namespace lets a program also link the generated gRPC messages, which have some of the
 // same names. One source file cannot include both.
@@ -34,12 +35,30 @@ enum class ErrorCode {
   kInternal = SP_EINTERNAL,
 };
 
-// code() is for programs. what() is for people: the object, the cause and the remedy.
+struct Remedy {
+  std::string text, commands, machine;
+};
+
+// sp_error_details of <storpool.h> describes the members.
+struct ErrorDetails {
+  struct Object {
+    std::string kind, name;
+  };
+  std::string reason;
+  std::vector<Object> objects;
+  std::vector<Remedy> remedies;
+  std::string json;
+};
+
+// code() and details() are for programs. what() is for people: the object, the cause and the
+// remedy.
 class Error : public std::runtime_error {
  public:
-  Error(ErrorCode code, const std::string& message) : std::runtime_error(message), code_(code) {}
+  Error(ErrorCode code, const std::string& message, ErrorDetails details = {})
+      : std::runtime_error(message), code_(code), details_(std::move(details)) {}
 
   ErrorCode code() const { return code_; }
+  const ErrorDetails& details() const { return details_; }
   int errno_value() const { return sp_errno(static_cast<int>(code_)); }
 
   // Throws this error. In a program built without exceptions, prints it and aborts.
@@ -54,6 +73,7 @@ class Error : public std::runtime_error {
 
  private:
   ErrorCode code_;
+  ErrorDetails details_;
 };
 
 // A T or an Error.

@@ -143,7 +143,7 @@ class Image {
       const bool is_longer = std::isalnum(static_cast<unsigned char>(text[at + reference_.size()]));
       if (!is_longer && !name_.empty()) text.replace(at, reference_.size(), name_);
     }
-    return {error.code(), text};
+    return {error.code(), text, error.details()};
   }
   template <class T>
   Result<T> Named(Result<T> result) const {

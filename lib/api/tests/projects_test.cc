@@ -235,8 +235,7 @@ std::vector<std::string> Populate(Tenants& tenants, bool remain) {
 std::string WithoutNumbers(const absl::StatusOr<std::string>& answer) {
   static const std::regex kNumbers(R"(\w+: -?[0-9]+ ?|@[0-9]+)");
   return answer.ok() ? std::regex_replace(*answer, kNumbers, "")
-                     : absl::StrCat(std::string(metadata::ErrorName(answer.status())), ": ",
-                                    answer.status().message());
+                     : metadata::ToApiError(answer.status()).ShortDebugString();
 }
 
 TEST(ProjectsTest, ObjectsOfOthersGiveTheSameAnswersAsMissingOnes) {

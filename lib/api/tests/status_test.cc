@@ -7,6 +7,7 @@
 #include "lib/api/roles.h"
 #include "lib/api/testing/api_fixture.h"
 #include "lib/base/fullness.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::api {
 namespace {
@@ -269,6 +270,71 @@ TEST_F(StatusTest, ADiskThatIsOutSaysWhoBringsItBack) {
   EXPECT_TRUE(
       HasReason("disk 30 is out: read error; restart node 3, which tests it; or forget it: "
                 "'disk 30 forget'"));
+}
+
+class DiskCauseTest : public StatusTest {
+ protected:
+  void Raise(uint32_t level) {
+    metadata::Command command;
+    command.mutable_raise_cluster_level()->set_to(level);
+    ASSERT_TRUE(cluster.Do(command).ok());
+  }
+  // The kind of the finding about disk 30, and whether a remedy is about its journal.
+  std::string Judged() {
+    cluster.Run(Duration::Seconds(1));
+    const auto status = Status();
+    for (const Finding& finding : status->findings()) {
+      if (finding.subject() != "disk 30") continue;
+      const bool of_journal = std::ranges::any_of(finding.remedies(), [](const auto& remedy) {
+        return remedy.text().find("journal") != std::string::npos;
+      });
+      return finding.kind() + (of_journal ? " journal" : "");
+    }
+    return "";
+  }
+  // No `reason`: as a released node reports it.
+  std::string JudgedAfter(const std::string& text, const char* reason) {
+    cluster.node(3).Kill(false);
+    cluster.node(3).Start();
+    cluster.Run(Duration::Seconds(5));
+    EXPECT_EQ(disk().state(), Disk::UP);
+    EXPECT_FALSE(disk().has_state_cause());
+    ToMetadata message;
+    DiskFailed& failed = *message.mutable_disk_failed();
+    failed.set_disk(30);
+    failed.set_reason(text);
+    if (reason != nullptr) failed.mutable_cause()->set_reason(reason);
+    cluster.node(3).Say(message);
+    return Judged();
+  }
+  const Disk& disk() { return cluster.state().FindDisk(30)->disk(); }
+
+  const std::vector<std::pair<std::string, std::string>> released_ = {
+      {"it is locked: no key", "disk-locked"},
+      {"disk 30 failed: it is slow: a read", "disk-slow"},
+      {"disk 30 failed: its node is slow: it reacts", "node-slow"},
+      {"disk 30 failed: the file system or thin pool under it is full (x)", "backing-full"},
+      {"disk 30 failed: its journal: read error", "disk-failed journal"}};
+};
+
+TEST_F(DiskCauseTest, WordsInAPathDoNotCount) {
+  Raise(model::kCausesLevel);
+  for (const auto& [words, kind] : released_) {
+    EXPECT_EQ(JudgedAfter(words + "/drive: read error", ""), "disk-failed") << words;
+  }
+  EXPECT_EQ(JudgedAfter("other words", reasons::kBackingFull), "backing-full");
+  cluster.RestartLeader();
+  EXPECT_EQ(disk().state_cause().reason(), reasons::kBackingFull);
+}
+
+TEST_F(DiskCauseTest, BelowItsLevelTheCauseIsNotStoredAndReleasedWordsCount) {
+  Raise(model::kCausesLevel - 1);
+  for (const auto& [words, kind] : released_) EXPECT_EQ(JudgedAfter(words, nullptr), kind);
+  EXPECT_EQ(JudgedAfter("it is slow: a read", reasons::kDiskSlow), "disk-slow");
+  EXPECT_FALSE(disk().has_state_cause());
+  metadata::Command command;
+  command.mutable_change_members()->add_disks_out()->mutable_cause();
+  EXPECT_FALSE(cluster.Do(command).ok());
 }
 
 TEST_F(StatusTest, ADiskSaysSinceWhenItIsDown) {

@@ -56,6 +56,7 @@ void DeleteExports(const ChangeSteps& steps, const UnexportRequest& request, con
     }
     if (!deletions.empty() || has_cancelled) return DeleteNext(steps, std::move(deletions));
     steps.fail(metadata::ObjectDoesNotExist(
+        {kinds::kSnapshot, request.snapshot},
         absl::StrCat("snapshot ", request.snapshot, " is not exported; ExportsList shows all")));
   };
   BackupListRequest list;

@@ -124,6 +124,7 @@ void ChangeIfTemplatesExist(const StepsTo<BackupChangeAnswer>& steps,
       const auto has_name = [&](const TemplateInfo& one) { return one.template_().name() == name; };
       if (std::ranges::any_of(all.templates(), has_name)) continue;
       return steps.fail(metadata::ObjectDoesNotExist(
+          {kinds::kTemplate, name},
           absl::StrCat("template '", name, "' does not exist; 'template list' shows all")));
     }
     steps.ChangeState(change, [steps](const State&) { steps.answer({}); });

@@ -14,6 +14,7 @@
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
+#include "lib/base/reasons.h"
 #include "lib/base/size.h"
 #include "lib/chunkstore/chunk_store.h"
 #include "lib/chunkstore/format/journal.h"
@@ -149,15 +150,19 @@ class Target {
   // What begins with the place is replaced as a whole, even if it is larger.
   absl::Status CheckUnused() const {
     if (verdict_.kind == DriveVerdict::Kind::kPart) {
-      return absl::AlreadyExistsError(absl::StrCat(
-          Named(options_), " overlaps ", contents().Describe(*contents().Cut(), options_.cluster),
-          "; choose another range, or erase that one first with 'storpoolctl disk erase'"));
+      return About(
+          {kinds::kDrive, options_.path},
+          absl::AlreadyExistsError(absl::StrCat(
+              Named(options_), " overlaps ",
+              contents().Describe(*contents().Cut(), options_.cluster),
+              "; choose another range, or erase that one first with 'storpoolctl disk erase'")));
     }
     if (verdict_.is_blank() || options_.force) return absl::OkStatus();
     if (verdict_.kind == DriveVerdict::Kind::kUnreadable) return verdict_.fault;
-    return absl::AlreadyExistsError(
-        absl::StrCat(Named(options_), " ", WhatIsThere(verdict_),
-                     "; choose another one, or add \"force yes\" to destroy that data"));
+    return About({kinds::kDrive, options_.path},
+                 absl::AlreadyExistsError(absl::StrCat(
+                     Named(options_), " ", WhatIsThere(verdict_),
+                     "; choose another one, or add \"force yes\" to destroy that data")));
   }
   const DriveContents& contents() const { return verdict_.contents; }
   bool holds_several() const { return contents().occupants.size() > 1; }

@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/base/reasons.h"
 #include "lib/chunkstore/usable_size.h"
 #include "lib/env/nvme/any_disk.h"
 
@@ -84,7 +85,7 @@ absl::StatusOr<DriveVerdict> JudgeDrive(const std::string& path, const ClusterUu
 }
 
 absl::Status AboutDisk(const std::string& path, const absl::Status& status) {
-  return {status.code(), absl::StrCat("disk ", path, ": ", status.message())};
+  return About({kinds::kDrive, path}, WithContext("disk " + path, status));
 }
 
 }  // namespace storpool::embed

@@ -134,6 +134,8 @@ uint32_t LevelOfFields(const Command& command) {
                                     command.delete_expired().lifetime_clock_seconds() != 0);
   needs(model::kLeasedIdsLevel, command.client_joined().client().leased() || attach.lease() != 0 ||
                                     command.detach().lease() != 0);
+  needs(model::kCausesLevel, std::ranges::any_of(command.change_members().disks_out(),
+                                                 &ChangeMembers::DiskOut::has_cause));
   needs(model::kWriteLocksLevel, attach.write_lock() || attach.reported());
   return std::max({level, LevelOf(update.tags()), LevelOf(command.create_volume().create().tags()),
                    LevelOf(command.create_snapshots().create())});

@@ -5,12 +5,12 @@
 #include <utility>
 
 #include "absl/strings/cord.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::metadata {
 namespace {
 
 constexpr char kPayloadUrl[] = "storpool.error";
-constexpr char kReasonUrl[] = "storpool.reason";
 
 constexpr std::string_view kDoesNotExist = "objectDoesNotExist";
 constexpr std::string_view kExists = "objectExists";
@@ -33,6 +33,12 @@ absl::Status ObjectDoesNotExist(std::string_view text) {
 absl::Status ObjectExists(std::string_view text) {
   return Make(absl::StatusCode::kAlreadyExists, kExists, text);
 }
+absl::Status ObjectDoesNotExist(const NamedObject& object, std::string_view text) {
+  return About(object, ObjectDoesNotExist(text));
+}
+absl::Status ObjectExists(const NamedObject& object, std::string_view text) {
+  return About(object, ObjectExists(text));
+}
 absl::Status Busy(std::string_view text) {
   return Make(absl::StatusCode::kFailedPrecondition, kBusy, text);
 }
@@ -50,13 +56,14 @@ absl::Status VersionMismatch(std::string_view text) {
   return Make(absl::StatusCode::kFailedPrecondition, kMismatch, text);
 }
 
-absl::Status Because(std::string_view reason, absl::Status status) {
-  status.SetPayload(kReasonUrl, absl::Cord(std::string(reason)));
-  return status;
-}
-
-std::string ErrorReason(const absl::Status& status) {
-  return std::string(status.GetPayload(kReasonUrl).value_or(absl::Cord()));
+ApiError ToApiError(const absl::Status& status) {
+  ApiError error;
+  error.set_name(std::string(ErrorName(status)));
+  error.set_descr(std::string(status.message()));
+  error.set_transient(absl::IsUnavailable(status));
+  PutCause(status, error);
+  *error.mutable_remedies() = remedy::RemediesOf(status);
+  return error;
 }
 
 std::string_view ErrorName(const absl::Status& status) {

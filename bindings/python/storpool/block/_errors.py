@@ -1,8 +1,17 @@
 """Exceptions for the results of the C API. Each is also the closest built-in exception."""
+from collections.abc import Sequence
+from typing import Any
 
 
 class Error(OSError):
-    """A failed call. `strerror` names the object, the cause and the remedy."""
+    """A failed call. `strerror` names the object, the cause and the remedy.
+
+    Programs read the fields of ApiError (docs/reference/errors.md), in protobuf's JSON mapping.
+    """
+
+    reason: str = ""
+    objects: Sequence[dict[str, str]] = ()
+    remedies: Sequence[dict[str, Any]] = ()
 
 
 class InvalidArgumentError(Error, ValueError):

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import ctypes
+import json
 import operator
 from collections.abc import Iterable
 from ctypes import POINTER, c_char_p, c_int, c_int64, c_size_t, c_uint32, c_uint64, c_void_p
@@ -31,6 +32,11 @@ class RemedyInfo(ctypes.Structure):
     _fields_ = (("text", c_char_p), ("commands", c_char_p), ("machine", c_char_p))
 
 
+class ErrorDetails(ctypes.Structure):
+    _fields_ = (("reason", c_char_p), ("objects", c_void_p), ("object_count", c_size_t),
+                ("remedies", c_void_p), ("remedy_count", c_size_t), ("json", c_char_p))
+
+
 class FindingInfo(ctypes.Structure):
     _fields_ = (("kind", c_char_p), ("subject", c_char_p), ("host", c_char_p), ("severity", c_int),
                 ("text", c_char_p), ("cause", c_char_p), ("ends", c_char_p), ("since", c_int64),
@@ -43,6 +49,7 @@ class EventInfo(ctypes.Structure):
 
 
 EventVisitor = ctypes.CFUNCTYPE(c_int, c_void_p, POINTER(EventInfo))
+ErrorVisitor = ctypes.CFUNCTYPE(None, c_void_p, POINTER(ErrorDetails))
 Done = ctypes.CFUNCTYPE(None, c_void_p, c_int, c_char_p)
 ExtentVisitor = ctypes.CFUNCTYPE(c_int, c_void_p, c_uint64, c_uint64)
 VolumeVisitor = ctypes.CFUNCTYPE(c_int, c_void_p, POINTER(VolumeInfo))
@@ -51,6 +58,7 @@ VolumeVisitor = ctypes.CFUNCTYPE(c_int, c_void_p, POINTER(VolumeInfo))
 _SIGNATURES: dict[str, tuple[Any, ...]] = {
     "sp_errno": (c_int, c_int),
     "sp_last_message": (c_char_p,),
+    "sp_last_error": (None, ErrorVisitor, c_void_p),
     "sp_cluster_new": (c_void_p,),
     "sp_cluster_set": (c_int, c_void_p, c_char_p, c_char_p),
     "sp_cluster_configure": (c_int, c_void_p, c_char_p),
@@ -145,10 +153,17 @@ def error(result: int, message: bytes) -> Error:
     return BY_RESULT.get(result, Error)(_library.sp_errno(result), message.decode(errors="replace"))
 
 
+def _last_error(result: int) -> Error:
+    failure = error(result, _library.sp_last_message())
+    _library.sp_last_error(
+        ErrorVisitor(lambda _, details: vars(failure).update(json.loads(details[0].json))), None)
+    return failure
+
+
 def call(name: str, *arguments: Any) -> int:
     """Calls a function of the library, and raises its error."""
     function = getattr(_library, name)
     result: int = function(*map(_convert, function.argtypes, arguments)) or 0
     if result < 0:
-        raise error(result, _library.sp_last_message())
+        raise _last_error(result)
     return result

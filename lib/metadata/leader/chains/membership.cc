@@ -6,8 +6,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/control/released_texts.h"
 #include "lib/metadata/leader/live/mirror_state.h"
 #include "lib/metadata/leader/live/site_cuts.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
 
@@ -71,12 +73,14 @@ void Membership::Decide() {
   Command command;
   ChangeMembers& change = *command.mutable_change_members();
   for (uint32_t node : from_.ejection.ejected()) change.add_nodes_down(node);
-  const std::map<uint32_t, std::string> failed = from_.disk_losses.FailedNow(from_.ids);
-  for (const auto& [disk, reason] : failed) {
+  const std::map<uint32_t, DiskFailed> failed = from_.disk_losses.FailedNow(from_.ids);
+  for (const auto& [disk, report] : failed) {
     ChangeMembers::DiskOut& out = *change.add_disks_out();
     out.set_disk(disk);
     out.set_state(Disk::EJECTED);
-    out.set_reason(reason);
+    out.set_reason(report.reason());
+    if (state_.cluster_level() >= model::kCausesLevel)
+      *out.mutable_cause() = control::CauseOf(report);
   }
   if (!state_.cluster().restoring() && !is_refused_) AddNames(change);
   if (change.nodes_down().empty() && change.disks_out().empty() && change.desired().empty() &&

@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "lib/base/check.h"
+#include "lib/base/reasons.h"
+#include "lib/control/released_texts.h"
 #include "lib/metadata/leader/live/mirror_state.h"
 #include "lib/metadata/state/chains/chains.h"
 #include "lib/metadata/state/chains/recovery.h"
@@ -107,9 +109,6 @@ void CheckContinues(const ChainView& view, const NameChain& name) {
   SP_CHECK(has_former);
 }
 
-// A member with uncertain chunks fails a level-out only in favour of a better one (4.19).
-constexpr char kStepsDownReason[] = "steps down for a resync";
-
 }  // namespace
 
 void NamingMemory::OnNamed(uint32_t chain, Instant now) {
@@ -138,7 +137,8 @@ void NamingMemory::OnLevelFailed(const LevelFailed& message) {
   }
   c.failed_epoch = message.epoch();
   c.failed.insert(message.without_disks().begin(), message.without_disks().end());
-  if (!message.reason().ends_with(kStepsDownReason)) return;
+  // A member with uncertain chunks fails a level-out only in favour of a better one (4.19).
+  if (control::CauseOf(message).reason() != reasons::kStepsDown) return;
   c.stepped_down.insert(message.without_disks().begin(), message.without_disks().end());
 }
 

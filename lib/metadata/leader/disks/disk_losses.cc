@@ -3,7 +3,8 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/strip.h"
+#include "lib/base/reasons.h"
+#include "lib/control/released_texts.h"
 #include "lib/metadata/state/chains/maintenance.h"
 
 namespace storpool::metadata {
@@ -15,11 +16,12 @@ void DiskLosses::OnFailed(const PeerState& peer, const DiskFailed& message) {
   const bool in = record->disk().state() == Disk::UP;
   // One that an operator has taken out must not come back in this life.
   if (!in && (known || !record->ejected_by_operator())) return;
-  failed_[message.disk()] = {record->disk().incarnation(), message.reason()};
+  failed_[message.disk()] = {record->disk().incarnation(), message};
   if (!message.removed()) {
-    const std::string failed = absl::StrCat("disk ", message.disk(), " failed: ");
+    const bool names_disk = HasObject(control::CauseOf(message), kinds::kDisk);
+    const std::string failed = names_disk ? "" : absl::StrCat("disk ", message.disk(), " failed: ");
     context_.AddAlarm(NameOf(peer),
-                      absl::StrCat(failed, absl::StripPrefix(message.reason(), failed),
+                      absl::StrCat(failed, message.reason(),
                                    in ? "; it leaves its chains" : "; it is out already"));
   }
   context_.changed();
@@ -43,20 +45,20 @@ std::vector<uint32_t> DiskLosses::Tick(Instant now) {
   return lost;
 }
 
-std::map<uint32_t, std::string> DiskLosses::FailedNow(const IdGuard& ids) {
+std::map<uint32_t, DiskFailed> DiskLosses::FailedNow(const IdGuard& ids) {
   std::erase_if(failed_, [&](const auto& f) {
     const DiskRecord* record = state_.FindDisk(f.first);
     return record == nullptr || record->disk().incarnation() != f.second.incarnation;
   });
-  std::map<uint32_t, std::string> failed;
+  std::map<uint32_t, DiskFailed> failed;
   for (const auto& [disk, failure] : failed_) {
     const uint32_t node = state_.FindDisk(disk)->disk().node();
-    if (!ids.IsJoining({PeerKind::kNode, node})) failed[disk] = failure.reason;
+    if (!ids.IsJoining({PeerKind::kNode, node})) failed[disk] = failure.report;
   }
   return failed;
 }
 
-void DiskLosses::OnOut(const std::map<uint32_t, std::string>& disks) {
+void DiskLosses::OnOut(const std::map<uint32_t, DiskFailed>& disks) {
   for (const auto& [disk, reason] : disks) failed_.erase(disk);
 }
 

@@ -32,9 +32,9 @@ class DiskLosses {
 
   // Those that the next command takes out, with the reason of each. Not those of a node that is
   // joining: the command would be applied after the join, to the disk's next life.
-  std::map<uint32_t, std::string> FailedNow(const IdGuard& ids);
+  std::map<uint32_t, DiskFailed> FailedNow(const IdGuard& ids);
   // The log has that these are out.
-  void OnOut(const std::map<uint32_t, std::string>& disks);
+  void OnOut(const std::map<uint32_t, DiskFailed>& disks);
   // Those that are not waited for any more.
   std::set<uint32_t> GivenUp(Instant now) const;
   // Until then; none: it is not out.
@@ -49,13 +49,13 @@ class DiskLosses {
  private:
   struct Failure {
     uint64_t incarnation = 0;
-    std::string reason;
+    DiskFailed report;
   };
 
   const Context& context_;
   const State& state_;
-  std::map<uint32_t, Failure> failed_;      // that are to go out
-  std::map<uint32_t, Instant> down_since_;  // disks, as this leader saw it
+  std::map<uint32_t, Failure> failed_;            // that are to go out
+  std::map<uint32_t, Instant> down_since_;        // disks, as this leader saw it
   std::map<uint32_t, Instant> maintenance_ends_;  // by node
 };
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <vector>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_format.h"
 
 namespace storpool::metadata {
@@ -18,9 +17,6 @@ constexpr size_t kOthersMin = 2;
 // Told to leave, a disk is out, or its node gone, by then.
 constexpr Duration kLeaves = Duration::Seconds(5);
 
-constexpr char kReason[] = "it is slow: ";
-constexpr char kNodeReason[] = "its node is slow: ";
-
 // A few time slices of other processes.
 constexpr uint32_t kHealthyLagUs = 8'000;
 
@@ -29,10 +25,11 @@ uint32_t HealthyUs(const std::string& kind) { return kind == "hdd" ? 30'000 : 5'
 
 std::string DescribeSlowness(SlowDisk::Measure measure, uint32_t us, uint32_t others_us) {
   if (measure == SlowDisk::NODE_LAG) {
-    return absl::StrFormat("%sit reacts after %.1f ms, against %.1f ms on other nodes", kNodeReason,
-                           us / 1000.0, others_us / 1000.0);
+    return absl::StrFormat(
+        "its node is slow: it reacts after %.1f ms, against %.1f ms on other nodes", us / 1000.0,
+        others_us / 1000.0);
   }
-  return absl::StrFormat("%sa %s takes %.1f ms, against %.1f ms on similar disks", kReason,
+  return absl::StrFormat("it is slow: a %s takes %.1f ms, against %.1f ms on similar disks",
                          measure == SlowDisk::READS ? "read" : "write", us / 1000.0,
                          others_us / 1000.0);
 }
@@ -131,14 +128,6 @@ SlowDisks::Slow SlowDisks::Tick(const std::set<uint32_t>& out_on,
     return slow;
   }
   return {};
-}
-
-bool SlowDisks::IsReason(const std::string& state_reason) {
-  return absl::StrContains(state_reason, kReason) || IsNodeReason(state_reason);
-}
-
-bool SlowDisks::IsNodeReason(const std::string& state_reason) {
-  return absl::StrContains(state_reason, kNodeReason);
 }
 
 }  // namespace storpool::metadata

@@ -46,10 +46,6 @@ class SlowDisks {
   // Disks that were slow at the last Tick, but had to stay in service.
   const std::vector<Slow>& kept() const { return kept_; }
 
-  // Whether a disk is out for slowness: its own or its node's; or only the latter.
-  static bool IsReason(const std::string& state_reason);
-  static bool IsNodeReason(const std::string& state_reason);
-
  private:
   using Side = SlowDisk::Measure;
   using DriveId = std::pair<uint32_t, bool>;  // the disk, and whether it is its journal

@@ -2,6 +2,9 @@
 
 #include <set>
 
+#include "lib/base/reasons.h"
+#include "lib/control/released_texts.h"
+
 namespace storpool::metadata {
 namespace {
 
@@ -35,9 +38,9 @@ void SlowOrders::Tick(Instant now) {
   std::set<uint32_t> out_on;
   for (const auto& [id, record] : state_.disks()) {
     const Disk& disk = record.disk();
-    if (disk.state() != Disk::UP && SlowDisks::IsReason(disk.state_reason())) {
-      out_on.insert(disk.node());
-    }
+    if (disk.state() == Disk::UP) continue;
+    const std::string reason = control::CauseOf(disk).reason();
+    if (reason == reasons::kDiskSlow || reason == reasons::kNodeSlow) out_on.insert(disk.node());
   }
   const SlowDisks::Slow slow = slow_disks_.Tick(
       out_on, [this](uint32_t disk) { return CanSpare(state_, disk); }, now);

@@ -29,21 +29,21 @@ const std::string* LiveView::locked(const Disk& disk) const {
   return reason == nullptr || disk.state() == Disk::UP || !node(disk.node()).up ? nullptr : reason;
 }
 
-const std::string* LiveView::unopened(const Disk& disk) const {
-  const std::string* reason = Find(unopened_, std::pair(disk.node(), disk.id()));
+const UnopenedDisk* LiveView::unopened(const Disk& disk) const {
+  const UnopenedDisk* reason = Find(unopened_, std::pair(disk.node(), disk.id()));
   return disk.state() == Disk::UP || !node(disk.node()).up ? nullptr : reason;
 }
 
 std::map<std::pair<uint32_t, uint32_t>, std::string> LiveView::ClosedDisks() const {
   auto all = locked_;
-  all.insert(unopened_.begin(), unopened_.end());
+  for (const auto& [where, disk] : unopened_) all.emplace(where, disk.reason());
   std::erase_if(all, [this](const auto& one) { return !node(one.first.first).up; });
   return all;
 }
 
 void LiveView::SetOpening(uint32_t node, const Heartbeat& beat) {
   unopened_.erase(unopened_.lower_bound({node, 0}), unopened_.upper_bound({node, UINT32_MAX}));
-  for (const UnopenedDisk& disk : beat.unopened()) unopened_[{node, disk.disk()}] = disk.reason();
+  for (const UnopenedDisk& disk : beat.unopened()) unopened_[{node, disk.disk()}] = disk;
   locked_.erase(locked_.lower_bound({node, 0}), locked_.upper_bound({node, UINT32_MAX}));
   for (const LockedDisk& disk : beat.locked()) locked_[{node, disk.disk()}] = disk.reason();
   opened_percents_.erase(opened_percents_.lower_bound({node, 0}),

@@ -90,7 +90,7 @@ class LiveView {
   // Why its node cannot unlock it; nullptr if that does not say so.
   const std::string* locked(const Disk& disk) const;
   // Why it did not open there; nullptr if its node does not say.
-  const std::string* unopened(const Disk& disk) const;
+  const UnopenedDisk* unopened(const Disk& disk) const;
   // Disks that their node is trying to open or unlock: why it cannot, by node and disk.
   std::map<std::pair<uint32_t, uint32_t>, std::string> ClosedDisks() const;
   const MemberBase* base(uint32_t chain, uint32_t disk) const {
@@ -188,7 +188,7 @@ class LiveView {
   std::map<uint32_t, DiskDevice> devices_;
   std::map<std::pair<uint32_t, uint32_t>, uint32_t> opened_percents_;  // node, disk
   std::map<std::pair<uint32_t, uint32_t>, std::string> locked_;        // node, disk
-  std::map<std::pair<uint32_t, uint32_t>, std::string> unopened_;      // node, disk
+  std::map<std::pair<uint32_t, uint32_t>, UnopenedDisk> unopened_;     // node, disk
   std::map<std::pair<uint32_t, uint32_t>, MemberBase> bases_;          // chain, disk
   std::map<std::pair<uint32_t, uint32_t>, ResyncLeft> resyncs_;        // chain, target
   std::map<uint64_t, Duration> pauses_;                                // of the newest snapshots

@@ -137,7 +137,7 @@ void Registration::JoinWithLease(const std::shared_ptr<PeerState>& peer) {
 // What is busy may become free, as when a process is replaced; not after so long, when whoever is
 // in the way has been heard of again and again. A cluster may yet be made. All else stays as it is.
 void Registration::Refuse(PeerState& peer, const absl::Status& why) {
-  bool final = !absl::IsFailedPrecondition(why) || ErrorReason(why) == kLeaseEnded;
+  bool final = !absl::IsFailedPrecondition(why) || ErrorReason(why) == reasons::kLeaseEnded;
   if (absl::IsUnavailable(why)) {
     Waiting& waiting = refused_[{peer.kind, peer.id}];
     if (waiting.process != peer.process) waiting = {peer.process, context_.Now()};

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "absl/strings/match.h"
+#include "lib/control/released_texts.h"
 #include "lib/metadata/leader/testing/fake_cluster.h"
 
 namespace storpool::metadata {
@@ -54,7 +55,8 @@ TEST_F(SlowDisksTest, OneThatIsSlowForTenSecondsLeaves) {
   EXPECT_EQ(last_.node, 2u);
   EXPECT_EQ(last_.measure, SlowDisk::WRITES);
   EXPECT_EQ(last_.enough_us, 8000u) << "ten times what the others take";
-  EXPECT_TRUE(SlowDisks::IsReason("disk 20 failed: " + last_.why));
+  // Below level 6 only the text is stored.
+  EXPECT_EQ(control::CauseInReleasedText("disk 20 failed: " + last_.why).reason(), "diskSlow");
   EXPECT_TRUE(absl::StrContains(last_.why, "a write takes 100.0 ms, against 0.8 ms on similar"))
       << last_.why;
 }
@@ -71,7 +73,7 @@ TEST_F(SlowDisksTest, ASlowNodeIsBlamedInsteadOfItsDrives) {
   write_us_[11] = 20'000;
   EXPECT_EQ(Pass(Duration::Seconds(15)), (std::set<uint32_t>{10, 11}));
   EXPECT_EQ(last_.measure, SlowDisk::NODE_LAG);
-  EXPECT_TRUE(SlowDisks::IsNodeReason(last_.why)) << last_.why;
+  EXPECT_EQ(control::CauseInReleasedText(last_.why).reason(), "nodeSlow") << last_.why;
 }
 
 TEST_F(SlowDisksTest, StallsAreNoSlowness) {

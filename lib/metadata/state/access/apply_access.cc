@@ -71,7 +71,8 @@ absl::Status Apply(Records& r, const TokenRecord& c, Outcome& out) {
   }
   SP_RETURN_IF_ERROR(CheckProjectOfToken(r, token));
   if (KeyOfToken(r, token.name()) != 0) {
-    return ObjectExists(absl::StrCat("token ", token.name(),
+    return ObjectExists({kinds::kToken, token.name()},
+                        absl::StrCat("token ", token.name(),
                                      " already exists; if its secret is lost, delete it first"));
   }
   if (r.tokens.all().size() >= kTokensMax) {
@@ -86,7 +87,8 @@ absl::Status Apply(Records& r, const TokenRecord& c, Outcome& out) {
 absl::Status Apply(Records& r, const TokenDeleteRequest& c, Outcome& out) {
   const uint64_t key = KeyOfToken(r, c.name());
   if (key == 0) {
-    return ObjectDoesNotExist(absl::StrCat("token ", c.name(), " does not exist; see token list"));
+    return ObjectDoesNotExist({kinds::kToken, c.name()},
+                              absl::StrCat("token ", c.name(), " does not exist; see token list"));
   }
   r.tokens.Erase(key);
   BumpGeneration(r, out);

@@ -83,7 +83,8 @@ absl::Status CheckNewProject(const Records& r, const Project& project) {
                                      " letters, digits, _ and -, and is not 'list'"));
   }
   if (FindProject(r, project.name()) != nullptr) {
-    return ObjectExists(absl::StrCat("project ", project.name(), " exists"));
+    return ObjectExists({kinds::kProject, project.name()},
+                        absl::StrCat("project ", project.name(), " exists"));
   }
   if (!IsProjectWord(project.prefix(), "_-.:")) {
     return InvalidParam(

@@ -278,7 +278,7 @@ class ScopeCheck {
     if (host != nullptr && host->project() == project_.name()) {
       SP_RETURN_IF_ERROR(CheckNotRevoked(r_, client));
     }
-    return Because("noSuchClient",
+    return Because(reasons::kNoSuchClient,
                    InvalidParam(absl::StrCat("No such client registered in project ",
                                              project_.name(), "; an admin adds its host with ",
                                              "'project ", project_.name(), " add host NAME'")));

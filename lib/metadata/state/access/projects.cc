@@ -33,7 +33,7 @@ absl::Status CheckGrowth(const Project& project, const Records::ProjectUse& use,
   const auto text = [&kind](uint64_t n) { return kind.is_size ? FormatSize(n) : absl::StrCat(n); };
   const uint64_t deleted = (use.deleted.*kind.amount)();
   return Because(
-      "quotaExceeded",
+      reasons::kQuotaExceeded,
       InsufficientResources(absl::StrCat(
           "project ", project.name(), " would exceed its ", kind.word, " of ", text(quota),
           ": it uses ", text(used), ", and this needs ", text(static_cast<uint64_t>(more)), " more",
@@ -57,6 +57,7 @@ const Project* FindProject(const Records& r, std::string_view name) {
 
 absl::Status NoProject(std::string_view name) {
   return ObjectDoesNotExist(
+      {kinds::kProject, std::string(name)},
       absl::StrCat("project '", std::string(name), "' does not exist; 'project list' shows all"));
 }
 

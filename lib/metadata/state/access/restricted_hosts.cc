@@ -51,7 +51,7 @@ absl::StatusOr<Host> PlanNewRestrictedHost(const Records& r, const RestrictedJoi
   SP_RETURN_IF_ERROR(CheckHostNotRemoved(r, name));
   if (IsHostNameTaken(r, name)) {
     return remedy::Advise(
-        ObjectExists("the cluster has a host named " + name),
+        ObjectExists({kinds::kHost, name}, "the cluster has a host named " + name),
         "{} or, if this is that host, use the token of '{command}'",
         {{remedy::Do::SET_OPTION, {"hostname", "NAME"}}, {"storpoolctl host $0 rekey", name}});
   }

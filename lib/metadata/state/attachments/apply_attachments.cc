@@ -51,7 +51,7 @@ absl::Status CheckWriter(const Records& r, const Volume& volume, Rights rights) 
 absl::Status CheckAttach(const Records& r, const Volume& volume, uint32_t client, Rights rights) {
   SP_RETURN_IF_ERROR(CheckNotRevoked(r, client));
   if (!r.clients.contains(client)) {
-    return Because("noSuchClient", InvalidParam("No such client registered"));
+    return Because(reasons::kNoSuchClient, InvalidParam("No such client registered"));
   }
   SP_RETURN_IF_ERROR(CheckLease(r, client, 0));
   SP_RETURN_IF_ERROR(CheckNotServed(r, volume, client));
@@ -67,7 +67,7 @@ absl::Status CheckAttach(const Records& r, const Volume& volume, uint32_t client
   const auto used = std::distance(r.attachments_by_client.lower_bound({client, 0}),
                                   r.attachments_by_client.lower_bound({client + 1, 0}));
   if (used < static_cast<int64_t>(kAttachmentsPerClientMax)) return absl::OkStatus();
-  return Because("tooManyAttachments",
+  return Because(reasons::kTooManyAttachments,
                  InvalidParam(absl::StrCat("client ", client, " has ", kAttachmentsPerClientMax,
                                            " attachments, no more are possible")));
 }
@@ -77,7 +77,7 @@ absl::Status CheckNoOtherWriter(const Records& r, const Volume& volume, uint32_t
   std::vector<uint32_t> others = WritingClients(r, volume.id());
   std::erase(others, client);
   if (others.empty()) return absl::OkStatus();
-  return Because("writtenElsewhere",
+  return Because(reasons::kWrittenElsewhere,
                  Busy(absl::StrCat(Called(volume), " is attached read-write to client ",
                                    absl::StrJoin(others, ", "), "; detach it there first")));
 }
@@ -309,7 +309,7 @@ absl::Status Apply(Records& r, const Reassign& c, Outcome& out) {
       const auto used = std::distance(r.attachments_by_client.lower_bound({client, 0}),
                                       r.attachments_by_client.lower_bound({client + 1, 0}));
       if (used + ++more[client] > static_cast<int64_t>(kAttachmentsPerClientMax)) {
-        return Because("tooManyAttachments",
+        return Because(reasons::kTooManyAttachments,
                        InvalidParam(absl::StrCat("client ", client, " would have more than ",
                                                  kAttachmentsPerClientMax, " attachments")));
       }

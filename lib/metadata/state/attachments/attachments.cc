@@ -79,7 +79,7 @@ absl::Status CheckUnlocked(const Records& r, const Volume& volume,
     const Attachment& a = it->second.attachment();
     if (!a.write_lock() || std::ranges::count(except, a.client()) > 0) continue;
     return Because(
-        "writeLocked",
+        reasons::kWriteLocked,
         Busy(absl::StrCat(Called(volume), " is attached read-write to client ", a.client(),
                           " with a write lock; close it there, or run 'detach ", Called(volume),
                           " client ", a.client(), " force yes'")));
@@ -91,7 +91,7 @@ absl::Status CheckLease(const Records& r, uint32_t client, uint64_t lease) {
   const ClientRecord* known = r.clients.Find(client);
   const ClientRecord& holder = known != nullptr ? *known : ClientRecord::default_instance();
   if (!holder.lease_ended() && (lease == 0 || lease == holder.lease())) return absl::OkStatus();
-  return Because(kLeaseEnded,
+  return Because(reasons::kLeaseEnded,
                  Busy(absl::StrCat(
                      "the lease of client id ", client,
                      " has ended, which detaches its volumes; open them again, or connect again")));

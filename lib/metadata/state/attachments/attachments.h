@@ -24,6 +24,5 @@ absl::Status CheckUnlocked(const Records& r, const Volume& volume,
                            const std::vector<uint32_t>& except);
 // Fails if the client's lease has ended, or if `lease` is neither 0 nor its current one.
 absl::Status CheckLease(const Records& r, uint32_t client, uint64_t lease);
-inline constexpr char kLeaseEnded[] = "leaseEnded";  // the reason of that error
 
 }  // namespace storpool::metadata

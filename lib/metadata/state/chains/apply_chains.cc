@@ -153,7 +153,7 @@ absl::Status Apply(Records& r, const ChangeMembers& c, Outcome& out) {
     const DiskRecord* known = r.disks.Find(disk.disk());
     if (known == nullptr) continue;  // forgotten since this was decided
     DiskBecomes(r, disk.disk(), disk.state(), disk.reason(), c.now_seconds(), out,
-                known->disk().incarnation());
+                known->disk().incarnation(), disk.has_cause() ? &disk.cause() : nullptr);
   }
   for (const SplitTable& split : c.splits()) Apply(r, split, out);
   for (const ChainDesired& d : c.desired()) {

@@ -156,7 +156,8 @@ std::map<uint32_t, uint32_t> MinCopiesOfTables(const Records& r) {
 
 absl::Status CheckNodeIsKnown(const Records& r, uint32_t node) {
   if (r.nodes.contains(node)) return absl::OkStatus();
-  return ObjectDoesNotExist(absl::StrCat("there is no node ", node, "; service list shows all"));
+  return ObjectDoesNotExist({kinds::kNode, node},
+                            absl::StrCat("there is no node ", node, "; service list shows all"));
 }
 
 }  // namespace storpool::metadata

@@ -72,9 +72,10 @@ absl::StatusOr<placement::Policy> PolicyOf(const Records& r, const Table& table)
   const auto fill = [&](const std::string& name, placement::Group& into) -> absl::Status {
     const PlacementGroup* group = FindGroup(r, name);
     if (group == nullptr) {
-      return ObjectDoesNotExist(absl::StrCat("placement group '", name,
-                                             "' does not exist; create it with ",
-                                             "'placementGroup ", name, " create addDisk ID'"));
+      return ObjectDoesNotExist(
+          {kinds::kPlacementGroup, name},
+          absl::StrCat("placement group '", name, "' does not exist; create it with ",
+                       "'placementGroup ", name, " create addDisk ID'"));
     }
     into = GroupOf(*group);
     return absl::OkStatus();

@@ -130,6 +130,7 @@ void TakeDisk(Records& r, const NodeJoined& c, const DiskHere& here, Outcome& ou
   if (!stays_out) {
     disk->set_state(Disk::UP);
     disk->clear_state_reason();
+    disk->clear_state_cause();
     record.set_down_since_seconds(0);
   }
   record.set_damaged(here.damaged());
@@ -137,6 +138,7 @@ void TakeDisk(Records& r, const NodeJoined& c, const DiskHere& here, Outcome& ou
   if (const absl::Status allowed = CheckDiskEncryption(r, record); !allowed.ok()) {
     disk->set_state(Disk::EJECTED);
     disk->set_state_reason(std::string(allowed.message()));
+    disk->clear_state_cause();
     if (record.down_since_seconds() == 0) record.set_down_since_seconds(c.now_seconds());
   }
   r.disks.Put(here.id(), record);
@@ -183,7 +185,7 @@ void TakeHighest(Records& r, const NodeJoined& c) {
 absl::Status ForgetNode(Records& r, uint32_t id, Outcome& out) {
   if (!r.nodes.contains(id)) {
     return ObjectDoesNotExist(
-        absl::StrCat("node ", id, " does not exist; 'service list' shows all"));
+        {kinds::kNode, id}, absl::StrCat("node ", id, " does not exist; 'service list' shows all"));
   }
   std::string left;
   for (const auto& [disk, record] : r.disks.all()) {
@@ -203,6 +205,7 @@ absl::Status ForgetNode(Records& r, uint32_t id, Outcome& out) {
 absl::Status ForgetClient(Records& r, uint32_t id, Outcome& out) {
   if (!r.clients.contains(id)) {
     return ObjectDoesNotExist(
+        {kinds::kClient, id},
         absl::StrCat("client ", id, " does not exist; 'service list' shows all"));
   }
   const auto attached = r.attachments_by_client.lower_bound({id, 0});

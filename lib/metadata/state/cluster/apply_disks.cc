@@ -17,7 +17,8 @@ namespace storpool::metadata {
 namespace {
 
 absl::Status NoDisk(uint32_t disk) {
-  return ObjectDoesNotExist(absl::StrCat("disk ", disk, " does not exist; 'disk list' shows all"));
+  return ObjectDoesNotExist({kinds::kDisk, disk},
+                            absl::StrCat("disk ", disk, " does not exist; 'disk list' shows all"));
 }
 
 // Chains that nobody serves but this disk.
@@ -83,6 +84,7 @@ absl::Status Apply(Records& r, const EjectDisk& c, Outcome& out) {
   record.mutable_disk()->set_state(up ? Disk::UP : Disk::DOWN);
   record.mutable_disk()->set_state_reason(
       up ? "" : absl::StrCat("node ", record.disk().node(), " does not answer"));
+  record.mutable_disk()->clear_state_cause();
   if (up) record.set_down_since_seconds(0);
   r.disks.Put(c.disk(), record);
   Touch(r, "disks", out);
@@ -116,7 +118,8 @@ absl::Status Apply(Records& r, const UpdateDisk& c, Outcome& out) {
 absl::Status Apply(Records& r, const ForgetDisk& c, Outcome& out) {
   const DiskRecord* record = r.disks.Find(c.disk());
   if (record == nullptr) {
-    return ObjectDoesNotExist(absl::StrCat("disk ", c.disk(), " does not exist"));
+    return ObjectDoesNotExist({kinds::kDisk, c.disk()},
+                              absl::StrCat("disk ", c.disk(), " does not exist"));
   }
   if (record->disk().state() == Disk::UP) {
     return Busy(absl::StrCat("disk ", c.disk(), " is up on node ", record->disk().node(),

@@ -40,7 +40,7 @@ absl::Status CheckDisks(const Records& r, const UpdateGroup& c) {
   for (uint32_t id : c.add_disks()) {
     if (!r.disks.contains(id)) {
       return ObjectDoesNotExist(
-          absl::StrCat("disk ", id, " does not exist; 'disk list' shows all"));
+          {kinds::kDisk, id}, absl::StrCat("disk ", id, " does not exist; 'disk list' shows all"));
     }
     if (const Node* node = r.nodes.Find(r.disks.Find(id)->disk().node())) {
       SP_RETURN_IF_ERROR(CheckHasSite(
@@ -53,8 +53,8 @@ absl::Status CheckDisks(const Records& r, const UpdateGroup& c) {
     const bool there = group != nullptr && std::find(group->disks().begin(), group->disks().end(),
                                                      id) != group->disks().end();
     if (!there) {
-      return ObjectDoesNotExist(
-          absl::StrCat("placement group ", c.name(), " does not have disk ", id));
+      return ObjectDoesNotExist({kinds::kDisk, id}, absl::StrCat("placement group ", c.name(),
+                                                                 " does not have disk ", id));
     }
   }
   const bool demands = group != nullptr && group->encrypted_only();
@@ -100,17 +100,20 @@ absl::Status Apply(Records& r, const UpdateGroup& c, Outcome& out) {
   SP_RETURN_IF_ERROR(AsInvalid(model::ValidateGroupName(c.name())));
   const PlacementGroup* known = FindGroup(r, c.name());
   if (known != nullptr && c.only_create()) {
-    return ObjectExists(absl::StrCat("placement group ", c.name(), " exists"));
+    return ObjectExists({kinds::kPlacementGroup, c.name()},
+                        absl::StrCat("placement group ", c.name(), " exists"));
   }
   SP_RETURN_IF_ERROR(CheckDisks(r, c));
   if (!c.rename().empty()) {
     if (known == nullptr) {
-      return ObjectDoesNotExist(absl::StrCat("placement group '", c.name(),
+      return ObjectDoesNotExist({kinds::kPlacementGroup, c.name()},
+                                absl::StrCat("placement group '", c.name(),
                                              "' does not exist; 'placementGroup list' shows all"));
     }
     SP_RETURN_IF_ERROR(AsInvalid(model::ValidateGroupName(c.rename())));
     if (c.rename() != c.name() && FindGroup(r, c.rename()) != nullptr) {
-      return ObjectExists(absl::StrCat("placement group ", c.rename(), " exists"));
+      return ObjectExists({kinds::kPlacementGroup, c.rename()},
+                          absl::StrCat("placement group ", c.rename(), " exists"));
     }
   }
   PlacementGroup group;
@@ -150,7 +153,8 @@ absl::Status Apply(Records& r, const UpdateGroup& c, Outcome& out) {
 absl::Status Apply(Records& r, const DeleteGroup& c, Outcome& out) {
   const PlacementGroup* group = FindGroup(r, c.name());
   if (group == nullptr) {
-    return ObjectDoesNotExist(absl::StrCat("placement group '", c.name(),
+    return ObjectDoesNotExist({kinds::kPlacementGroup, c.name()},
+                              absl::StrCat("placement group '", c.name(),
                                            "' does not exist; 'placementGroup list' shows all"));
   }
   const std::vector<std::string> users = UsersOfGroup(r, c.name());

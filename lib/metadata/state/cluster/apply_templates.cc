@@ -24,10 +24,7 @@ namespace {
 
 // The same error, of this template.
 absl::Status Of(const std::string& name, const absl::Status& status) {
-  absl::Status named(status.code(),
-                     absl::StrCat("template ", name, ": ", std::string(status.message())));
-  status.ForEachPayload([&](auto url, const auto& payload) { named.SetPayload(url, payload); });
-  return named;
+  return About({kinds::kTemplate, name}, WithContext("template " + name, status));
 }
 
 // The id of a snapshot; 0 for no name.
@@ -76,7 +73,8 @@ absl::StatusOr<Template> Updated(const Records& r, const Template& known,
   if (!update.rename().empty() && update.rename() != known.name()) {
     SP_RETURN_IF_ERROR(AsInvalid(model::ValidateTemplateName(update.rename())));
     if (FindTemplate(r, update.rename()) != nullptr) {
-      return ObjectExists(absl::StrCat("template ", update.rename(), " exists"));
+      return ObjectExists({kinds::kTemplate, update.rename()},
+                          absl::StrCat("template ", update.rename(), " exists"));
     }
     t.set_name(update.rename());
   }
@@ -188,7 +186,8 @@ std::optional<Table> PlaceOf(const Records& r, const UpdateTemplate& c) {
 absl::Status Apply(Records& r, const CreateTemplate& c, Outcome& out) {
   SP_RETURN_IF_ERROR(AsInvalid(model::ValidateTemplateName(c.name())));
   if (FindTemplate(r, c.name()) != nullptr) {
-    return ObjectExists(absl::StrCat("template ", c.name(), " exists"));
+    return ObjectExists({kinds::kTemplate, c.name()},
+                        absl::StrCat("template ", c.name(), " exists"));
   }
   if (c.size_bytes() != 0) SP_RETURN_IF_ERROR(AsInvalid(model::ValidateVolumeSize(c.size_bytes())));
   Template t = Created(r, c);

@@ -8,7 +8,7 @@
 namespace storpool::metadata {
 
 void DiskBecomes(Records& r, uint32_t disk, Disk::State state, const std::string& reason,
-                 int64_t seconds, Outcome& out, uint64_t failed) {
+                 int64_t seconds, Outcome& out, uint64_t failed, const ErrorCause* cause) {
   const DiskRecord* known = r.disks.Find(disk);
   if (known == nullptr) return;
   DiskRecord record = *known;
@@ -18,6 +18,8 @@ void DiskBecomes(Records& r, uint32_t disk, Disk::State state, const std::string
   }
   record.mutable_disk()->set_state(state);
   record.mutable_disk()->set_state_reason(reason);
+  record.mutable_disk()->clear_state_cause();
+  if (cause != nullptr) *record.mutable_disk()->mutable_state_cause() = *cause;
   if (failed != 0) record.set_failed_incarnation(failed);
   r.disks.Put(disk, record);
   Touch(r, "disks", out);

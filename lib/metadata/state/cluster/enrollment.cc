@@ -36,20 +36,22 @@ absl::Status CheckNewcomer(const Records& r, const Host& host, const std::string
   const remedy::Step rename(remedy::Do::SET_OPTION, {"hostname", "NAME"}),
       remove("storpoolctl host $0 remove", name);
   if (host.has_restriction()) {
-    return remedy::Advise(ObjectExists("the cluster has a restricted host named " + name),
-                          "{}, or first run '{command}'", {rename, remove});
+    return remedy::Advise(
+        ObjectExists({kinds::kHost, name}, "the cluster has a restricted host named " + name),
+        "{}, or first run '{command}'", {rename, remove});
   }
   const auto runs_there = [&name](const auto& entry) { return entry.second.host() == name; };
   const bool has_daemons = std::ranges::any_of(r.nodes.all(), runs_there) ||
                            std::ranges::any_of(r.clients.all(), runs_there);
   if (host.witness() && host.enrollment().address() != address) {
     return remedy::Advise(
-        ObjectExists("host " + name + " is the witness, at " + host.enrollment().address()),
+        ObjectExists({kinds::kHost, name},
+                     "host " + name + " is the witness, at " + host.enrollment().address()),
         "to replace it, first run '{command}'", {{"storpoolctl host $0 remove force", name}});
   }
   if ((has_daemons || host.has_enrollment()) && host.enrollment().address() != address) {
     return remedy::Advise(
-        ObjectExists("the cluster has another host named " + name),
+        ObjectExists({kinds::kHost, name}, "the cluster has another host named " + name),
         "if this is that host, wait until it shows as down, and name its drives; otherwise {}, or "
         "remove the other one with '{command}'",
         {rename, has_daemons ? remove : remedy::Step("storpoolctl host $0 forget", name)});
@@ -57,7 +59,7 @@ absl::Status CheckNewcomer(const Records& r, const Host& host, const std::string
   for (const auto& [key, other] : r.hosts.all()) {
     if (other.name() == name || other.enrollment().address() != address) continue;
     return remedy::Advise(
-        ObjectExists(address + " belongs to host " + other.name()),
+        ObjectExists({kinds::kHost, other.name()}, address + " belongs to host " + other.name()),
         remedy::Option("{} or, if this is that host, 'hostname " + other.name() + "'",
                        {"address", "IP"}));
   }
@@ -73,8 +75,9 @@ absl::Status CheckRole(const Records& r, const Host& host, const HostEnrollReque
   const bool has_other_role = !host.enrollment().disks().empty() || !DisksOfHost(r, name).empty();
   if (request.witness() ? has_other_role : host.witness()) {
     return remedy::Advise(
-        ObjectExists("host " + name +
-                     (host.witness() ? " is the witness, so add 'witness'" : " has disks")),
+        ObjectExists(
+            {kinds::kHost, name},
+            "host " + name + (host.witness() ? " is the witness, so add 'witness'" : " has disks")),
         "to change its role, first run '{command}'", {{"storpoolctl host $0 remove", name}});
   }
   return request.witness() ? CheckNoOtherWitness(r, name) : absl::OkStatus();

@@ -92,10 +92,12 @@ bool IsWitness(const Records& r, std::string_view host) {
 absl::Status CheckNoOtherWitness(const Records& r, const std::string& host) {
   const Host* witness = FindWitness(r);
   if (witness == nullptr || witness->name() == host) return absl::OkStatus();
-  return remedy::Advise(ObjectExists("host " + witness->name() +
-                                     " is the cluster's witness, and a second one adds no safety"),
-                        "to replace it, first run '{command}'",
-                        {{"storpoolctl host $0 remove force", witness->name()}});
+  return remedy::Advise(
+      ObjectExists(
+          {kinds::kHost, witness->name()},
+          "host " + witness->name() + " is the cluster's witness, and a second one adds no safety"),
+      "to replace it, first run '{command}'",
+      {{"storpoolctl host $0 remove force", witness->name()}});
 }
 
 absl::Status CheckSiteName(const std::string& name) {

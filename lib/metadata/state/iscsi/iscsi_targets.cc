@@ -24,8 +24,10 @@ absl::StatusOr<IscsiTarget*> IscsiDraft::Target(const std::string& volume) {
   const auto it =
       std::ranges::find(*settings_.mutable_targets(), found->id(), &IscsiTarget::volume);
   if (it != settings_.mutable_targets()->end()) return &*it;
-  return ObjectDoesNotExist(absl::StrCat(
-      "volume ", volume, " is not an iSCSI target; 'iscsi config target create' makes it one"));
+  return ObjectDoesNotExist(
+      {kinds::kTarget, volume},
+      absl::StrCat("volume ", volume,
+                   " is not an iSCSI target; 'iscsi config target create' makes it one"));
 }
 
 absl::Status IscsiDraft::SetBaseName(const std::string& name) {
@@ -37,7 +39,8 @@ absl::Status IscsiDraft::CreateTarget(const std::string& volume) {
   const absl::StatusOr<Volume> found = FindVolume(records_, volume, /*snapshot=*/false);
   if (!found.ok()) return found.status();
   if (Target(volume).ok())
-    return ObjectExists(absl::StrCat("volume ", volume, " is a target already"));
+    return ObjectExists({kinds::kTarget, volume},
+                        absl::StrCat("volume ", volume, " is a target already"));
   SP_RETURN_IF_ERROR(CheckUnlocked(records_, *found, {}));
   if (settings_.targets_size() >= kTargetsMax) {
     return InsufficientResources(

@@ -111,6 +111,7 @@ void TakeFoundDisk(Records& r, const Disk& disk, Outcome& out) {
   *record.mutable_disk() = disk;
   record.mutable_disk()->set_state(Disk::DOWN);
   record.mutable_disk()->set_state_reason("it has not registered since metadata was restored");
+  record.mutable_disk()->clear_state_cause();
   r.disks.Put(disk.id(), record);
   Touch(r, "disks", out);
 }

@@ -141,7 +141,8 @@ bool IsOwnerless(const Records& r, uint64_t lineage, uint32_t layer) {
 }
 
 absl::Status NameInUse(const Volume& volume) {
-  return ObjectExists(absl::StrCat("the name ", volume.name(), " is in use; run 'metadata adopt ~",
+  return ObjectExists({kinds::kVolume, volume.name()},
+                      absl::StrCat("the name ", volume.name(), " is in use; run 'metadata adopt ~",
                                    volume.global_id(), " rename NEW'"));
 }
 
@@ -164,7 +165,8 @@ absl::Status NotAdoptable(const Records& r, const std::string& name) {
     if (!IsCalled(one.volume(), name)) continue;
     return Busy(absl::StrCat(name, " cannot be adopted: ", one.obstacle()));
   }
-  return ObjectDoesNotExist(absl::StrCat("no forgotten volume or snapshot is named '", name,
+  return ObjectDoesNotExist({kinds::kVolume, name},
+                            absl::StrCat("no forgotten volume or snapshot is named '", name,
                                          "'; 'metadata forgotten' shows all"));
 }
 

@@ -92,7 +92,7 @@ absl::StatusOr<NewVolume> PlanVolume(const Records& r, const CreateVolume& c,
   if (parent == nullptr) return plan;
   if (volume.size_bytes() < parent->size_bytes()) {
     return Because(
-        "smallerThanParent",
+        reasons::kSmallerThanParent,
         InvalidParam(absl::StrCat(what, " would be smaller than its parent, which has ",
                                   parent->size_bytes(), " bytes; clone it, then shrink it")));
   }

@@ -31,11 +31,12 @@ absl::StatusOr<Volume> FindInTrash(const Records& r, const std::string& name) {
     ++count;
   }
   if (newest == nullptr) {
-    return ObjectDoesNotExist(absl::StrCat(
-        "volume '", name, "' is not in the trash",
-        r.cluster.settings().trash_retention_seconds() == 0
-            ? ", which is off; 'mgmtConfig trashRetention 24h' keeps volumes deleted from now on"
-            : "; 'trash list' shows all"));
+    return ObjectDoesNotExist({kinds::kVolume, name},
+                              absl::StrCat("volume '", name, "' is not in the trash",
+                                           r.cluster.settings().trash_retention_seconds() == 0
+                                               ? ", which is off; 'mgmtConfig trashRetention 24h' "
+                                                 "keeps volumes deleted from now on"
+                                               : "; 'trash list' shows all"));
   }
   if (count == 1) return *newest;
   return InvalidParam(absl::StrCat(count, " volumes in the trash were named ", name,
@@ -76,7 +77,8 @@ absl::Status Apply(Records& r, const UndeleteVolume& c, Outcome& out) {
     if (!request.rename().empty()) volume->set_name(request.rename());
     SP_RETURN_IF_ERROR(FitOwnerToName(r, volume->size_bytes(), *volume));
     if (r.names.contains(volume->name())) {
-      return ObjectExists(absl::StrCat("the name ", volume->name(), " is in use; run 'volume ",
+      return ObjectExists({kinds::kVolume, volume->name()},
+                          absl::StrCat("the name ", volume->name(), " is in use; run 'volume ",
                                        request.name(), " undelete rename NEW'"));
     }
     SP_RETURN_IF_ERROR(CheckVolumeName(r, volume->name(), false));

@@ -20,6 +20,7 @@ absl::Status AsInvalid(const absl::Status& status) {
 
 absl::Status NoTemplate(const std::string& name) {
   return ObjectDoesNotExist(
+      {kinds::kTemplate, name},
       absl::StrCat("template '", name, "' does not exist; 'template list' shows all"));
 }
 

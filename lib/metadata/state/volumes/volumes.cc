@@ -30,8 +30,9 @@ uint64_t NumberOf(std::string_view global_id, const std::string& cluster) {
 }  // namespace
 
 absl::Status NoSuchVolume(std::string_view name, bool snapshot) {
-  const char* what = snapshot ? "snapshot" : "volume";
+  const char* what = snapshot ? kinds::kSnapshot : kinds::kVolume;
   return ObjectDoesNotExist(
+      {what, std::string(name)},
       absl::StrCat(what, " '", std::string(name), "' does not exist; '", what, " list' shows all"));
 }
 
@@ -51,12 +52,13 @@ absl::StatusOr<Volume> FindVolume(const Records& r, std::string_view name) {
 
 absl::StatusOr<Volume> FindVolume(const Records& r, std::string_view name, bool snapshot) {
   absl::StatusOr<Volume> found = FindVolume(r, name);
-  const std::string_view what = snapshot ? "snapshot" : "volume";
+  const char* what = snapshot ? kinds::kSnapshot : kinds::kVolume;
   if (!found.ok()) return NoSuchVolume(name, snapshot);
   if (found->snapshot() == snapshot) return found;
-  return ObjectDoesNotExist(absl::StrCat(std::string(what), " '", std::string(name),
-                                         "' does not exist: that is a ",
-                                         snapshot ? "volume" : "snapshot"));
+  return ObjectDoesNotExist(
+      {what, std::string(name)},
+      absl::StrCat(what, " '", std::string(name), "' does not exist: that is a ",
+                   snapshot ? "volume" : "snapshot"));
 }
 
 absl::StatusOr<Volume> FindAttachable(const Records& r, std::string_view name, bool snapshot) {
@@ -71,8 +73,8 @@ absl::Status CheckVolumeName(const Records& r, const std::string& name, bool sna
   const auto it = r.names.find(name);
   if (it == r.names.end()) return absl::OkStatus();
   const Volume* other = r.volumes.Find(it->second);
-  return ObjectExists(absl::StrCat(other == nullptr || other->snapshot() ? "snapshot " : "volume ",
-                                   name, " exists"));
+  const char* what = other == nullptr || other->snapshot() ? kinds::kSnapshot : kinds::kVolume;
+  return ObjectExists({what, name}, absl::StrCat(what, " ", name, " exists"));
 }
 
 Volume Shown(const Records& r, const Volume& volume) {
