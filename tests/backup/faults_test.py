@@ -179,6 +179,24 @@ class FaultsTest(unittest.TestCase):
         for secret in (KEY, KEY[::-1], SECRET):
             self.assertNotIn(secret, self.cluster.logs())
 
+    def test_metadata_holds_neither_credentials_nor_key(self):
+        def check(expected):
+            with scratch() as folder:
+                self.cluster.ctl("metadata", "backup", f"{folder}/metadata")
+                stored = Path(folder, "metadata").read_bytes()
+            self.assertIn(expected.encode(), stored)
+            for secret in (KEY, *CREDENTIALS.values()):
+                self.assertNotIn(secret.encode(), stored)
+
+        server = self.enterContext(FaultyS3())
+        self.add_location(server.url, **CREDENTIALS)
+        self.back_up(4096)
+        check(server.url)
+        self.cluster.write_location(self.name, server.url.replace("//", f"//id:{SECRET}@"))
+        with self.assertRaises(CommandFailed):
+            self.cluster.ctl("location", self.name, "refresh")
+        check("must not contain credentials")
+
     def test_schedules_run_and_are_monitored(self):
         cluster, address = self.cluster, f"127.0.0.1:{free_port()}"
         restart(cluster, cluster.metadata, metrics=address)

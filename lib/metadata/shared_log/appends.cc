@@ -30,6 +30,7 @@ const Appends::Open& Appends::OpenNext(const Lead& lead, const std::string& tail
   SP_CHECK(!lead.term.empty());  // the comparison below is what keeps a former leader out
   metadata::LogTail next;
   SP_CHECK(next.ParseFromString(tail));
+  SP_CHECK(next.index() == last.index && next.digest() == last.digest);  // the tail it expects
   metadata::LogPiece piece;
   piece.set_first(last.index + 1);
   piece.set_term(lead.number);

@@ -257,6 +257,7 @@ void SharedLog::Give(const LogEntry& entry) {
 // ---- Leading -------------------------------------------------------------------------------
 
 void SharedLog::Take() {
+  SP_CHECK(appends_.open() == nullptr);  // so no append of an earlier term can end in this one
   role_ = Role::kTakes;
   beat_sent_at_ = reactor_.Now();
   metadata::LogTerm term;

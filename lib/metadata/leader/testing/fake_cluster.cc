@@ -203,6 +203,17 @@ void FakeCluster::CheckLayers() {
     ASSERT_TRUE(layer->sealed()) << volume.name();
     ASSERT_EQ(layer->snapshot(), id) << volume.name();
   }
+  // Clones and snapshots in the making keep their layers, and a group is not visible in part.
+  for (const auto& [lineage, line] : state().records().lines.all()) {
+    if (!line.has_foreign_parent()) continue;
+    ASSERT_NE(state().FindLayer(line.parent_lineage(), line.parent_layer()), nullptr) << lineage;
+  }
+  for (const auto& [id, operation] : state().operations()) {
+    for (const OperationRecord::One& one : operation.snapshots()) {
+      ASSERT_NE(state().FindLayer(one.snapshot().lineage(), one.snapshot().layer()), nullptr) << id;
+      ASSERT_EQ(state().FindVolume(one.snapshot().id()), nullptr) << id;
+    }
+  }
 }
 
 // What holds at every moment, whatever happens (5.5a, 5.5e): one epoch has one config.

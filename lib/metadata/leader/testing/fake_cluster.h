@@ -185,6 +185,7 @@ class FakeCluster {
   void StartLeader();
   void StopLeader();  // the process dies; store and log stay
   Leader& leader() { return *leader_; }
+  env::MemoryLog& log() { return *log_; }
   const State& state() { return leader_->state(); }
 
   absl::StatusOr<CommandResult> Do(Command command);

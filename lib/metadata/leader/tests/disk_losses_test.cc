@@ -107,5 +107,30 @@ TEST(DiskLossesTest, AChainOpensForTheFirstTimeWithoutADiskThatHasYetToDropIt) {
   EXPECT_EQ(cluster.FullyServing(2), 64u);
 }
 
+TEST(DiskLossesTest, NothingIsAnnouncedBeforeItIsLogged) {
+  FakeCluster cluster;
+  cluster.Standard();
+  ASSERT_EQ(cluster.node(1).chains.size(), 64u);
+  cluster.node(2).Kill(/*refused=*/true);
+  for (const bool logs : {false, true}) {
+    cluster.log().set_leading(logs);
+    cluster.Run(Duration::Seconds(2));
+    for (const auto& [raw, held] : cluster.node(1).chains) EXPECT_EQ(held.epoch, logs ? 2u : 1u);
+  }
+}
+
+TEST(DiskLossesTest, TheTimeOfDayNeitherEjectsNorKeepsANode) {
+  FakeCluster cluster;
+  cluster.Standard();
+  cluster.clock.wrong_by_seconds = 86'400;
+  cluster.Run(Duration::Seconds(2));
+  for (const auto& [raw, held] : cluster.node(1).chains) EXPECT_EQ(held.epoch, 1u);
+  cluster.node(2).mute = true;
+  cluster.clock.wrong_by_seconds = -86'400;
+  cluster.Run(Duration::Seconds(10));
+  EXPECT_EQ(cluster.FullyServing(3), 0u);
+  EXPECT_EQ(cluster.Open(), 64u);
+}
+
 }  // namespace
 }  // namespace storpool::metadata
