@@ -57,8 +57,8 @@ absl::StatusOr<metadata::DiskSummaries> Summarize(DiskSession& session,
 
 absl::Status WriteSummary(const std::string& path, const metadata::DiskSummaries& disks) {
   const std::string bytes = disks.SerializeAsString();
-  return env::WriteFileDurably(path,
-                               absl::StrCat(std::string(kSummaryMagic), DigestOf(bytes), bytes));
+  return env::WriteFileDurably(
+      path, absl::StrCat(std::string(kSummaryMagic), DigestOf(bytes), bytes), {.replaces = false});
 }
 
 }  // namespace

@@ -7,7 +7,7 @@
 #include "cli/disk/session.h"
 #include "lib/base/check.h"
 #include "lib/base/size.h"
-#include "lib/embed/disks/drive_contents.h"
+#include "lib/embed/disks/drive_verdict.h"
 #include "lib/env/nvme/any_disk.h"
 #include "lib/env/posix/disk_file.h"
 
@@ -21,10 +21,21 @@ absl::StatusOr<offline::SalvageReport> CopyTo(DiskSession& session, offline::Off
   const std::optional<embed::UnlockedDisk>& keys = session.unlocked();
   if (!keys) return offline::Salvage(source, target, is_zeroed, progress);
   env::EncryptedDevice encrypted(target, embed::CiphersOf(keys->key).disk, session.loop().pool);
-  auto report = offline::Salvage(source, encrypted, /*is_zeroed=*/false, progress, &target);
+  auto report = offline::Salvage(source, encrypted, /*is_zeroed=*/false, progress);
   if (!report.ok()) return report;
   SP_RETURN_IF_ERROR(embed::StoreKeyArea(session.reactor(), target, {}, keys->area.header()));
   return report;
+}
+
+absl::Status CheckIsBlank(const std::string& path) {
+  const embed::DriveVerdict verdict = embed::Judge(embed::ReadDriveContents({path}), {});
+  const embed::DriveContents& there = verdict.contents;
+  if (verdict.kind == embed::DriveVerdict::Kind::kUnreadable) return verdict.fault;
+  if (verdict.is_blank() && !there.has_data_at_end) return absl::OkStatus();
+  return absl::AlreadyExistsError(
+      absl::StrCat("the target ",
+                   there.occupants.empty() ? "has data in its first or last MiB" : there.Describe(),
+                   ": specify a new file or a blank device"));
 }
 
 absl::StatusOr<offline::SalvageReport> SalvageTo(DiskSession& session, offline::OfflineDisk& source,
@@ -39,11 +50,7 @@ absl::StatusOr<offline::SalvageReport> SalvageTo(DiskSession& session, offline::
   const uint64_t size_bytes =
       source.superblock().size_bytes + (session.unlocked() ? env::kKeyAreaBytes : 0);
   if (is_new) SP_RETURN_IF_ERROR(env::CreateDiskFile(path, size_bytes, /*sparse=*/true));
-  if (const auto there = embed::ReadDriveContents({path});
-      there.ok() && !there->occupants.empty()) {
-    return absl::AlreadyExistsError(
-        absl::StrCat("the target ", there->Describe(), ": specify a new file or a blank device"));
-  }
+  if (!is_new) SP_RETURN_IF_ERROR(CheckIsBlank(path));
   const auto target = env::nvme::OpenAnyDevice(session.reactor(), path);
   absl::StatusOr<offline::SalvageReport> report =
       target.ok() ? CopyTo(session, source, **target, is_new, session.ProgressOf(path))

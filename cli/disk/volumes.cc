@@ -135,7 +135,8 @@ DiskExit ExportVolume(DiskSession& session, const std::vector<std::string>& word
   if (!image.ok()) return session.Complain(image.status());
   const auto gaps = WriteImage(session, *catalog, *image, partial);
   if (!gaps.ok()) return session.Complain(gaps.status());
-  const absl::Status named = gaps->empty() ? env::RenameDurably(partial, path) : absl::OkStatus();
+  const absl::Status named =
+      gaps->empty() ? env::RenameDurably(partial, path, {.replaces = false}) : absl::OkStatus();
   if (!named.ok()) return session.Complain(named);
   const uint64_t size_bytes = image->line->Find(image->layer)->size_bytes;
   json::Json data = {{"file", gaps->empty() ? path : partial},

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/embed/disks/appliance_disks.h"
+#include "lib/embed/disks/drive_assignment.h"
 #include "lib/env/log_sink.h"
 
 namespace storpool::appliance {

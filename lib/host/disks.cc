@@ -21,14 +21,11 @@ namespace storpool::host {
 namespace {
 
 namespace fs = std::filesystem;
+using embed::PlaceOf;
 
 absl::Status BadDisk(const std::string& path, const std::string& why) {
   return About({kinds::kDrive, path},
                absl::InvalidArgumentError(absl::StrCat("disk ", path, " ", why)));
-}
-
-env::DiskPlace PlaceOf(const std::string& path) {
-  return env::ParseDiskPlace(path).value_or(env::DiskPlace{path});
 }
 
 // Kernel names such as /dev/sdb can change at every boot; a link that the operator gave is kept.
@@ -113,15 +110,6 @@ absl::Status ReadContents(HostDisk& disk, const embed::ClusterUuid& cluster) {
 
 }  // namespace
 
-std::string ResolvedDiskPath(const std::string& path) {
-  const std::string device = PlaceOf(path).path;
-  if (env::nvme::IsPciDrive(device)) return path;
-  std::error_code error;
-  const std::string absolute = fs::absolute(device, error);
-  const std::string resolved = fs::weakly_canonical(absolute, error);
-  return (error ? absolute : resolved) + path.substr(device.size());
-}
-
 absl::StatusOr<std::vector<HostDisk>> InspectHostDisks(const std::vector<embed::HostDrive>& given,
                                                        const embed::ClusterUuid& cluster,
                                                        const HostLayout& layout) {
@@ -129,7 +117,6 @@ absl::StatusOr<std::vector<HostDisk>> InspectHostDisks(const std::vector<embed::
   std::map<dev_t, uint64_t> planned;
   for (const embed::HostDrive& drive : given) {
     const std::string& path = drive.path;
-    const uint64_t create_bytes = drive.create_bytes;
     SP_RETURN_IF_ERROR(env::ParseDiskPlace(path).status());
     HostDisk disk{StableDiskPath(path)};
     if (disk.path.empty() || disk.path.find(',') != std::string::npos) {
@@ -143,8 +130,8 @@ absl::StatusOr<std::vector<HostDisk>> InspectHostDisks(const std::vector<embed::
     if (layout.user) SP_RETURN_IF_ERROR(CheckNodeCanOpen(device, *layout.user));
     std::error_code ignored;
     const bool is_missing = !PathExists(device) && !env::nvme::IsPciDrive(device);
-    if (is_missing || (create_bytes != 0 && fs::file_size(device, ignored) == 0)) {
-      disk.create_bytes = create_bytes;
+    if (is_missing || (drive.create_bytes != 0 && fs::file_size(device, ignored) == 0)) {
+      disk.create_bytes = drive.create_bytes;
       SP_RETURN_IF_ERROR(CheckCanCreate(disk, planned));
     } else {
       SP_RETURN_IF_ERROR(ReadContents(disk, cluster));

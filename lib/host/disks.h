@@ -10,7 +10,7 @@
 
 #include "absl/status/statusor.h"
 #include "lib/chunkstore/format/key_header.h"
-#include "lib/embed/disks/appliance_disks.h"
+#include "lib/embed/disks/drive_assignment.h"
 #include "lib/embed/disks/drive_intake.h"
 #include "lib/embed/disks/drive_verdict.h"
 #include "lib/host/layout.h"
@@ -26,8 +26,7 @@ struct HostDisk {
   embed::DriveAction action = embed::DriveAction::kKeep;  // if it keeps its id
 };
 
-// The path without symbolic links, so that two names of one disk compare equal.
-std::string ResolvedDiskPath(const std::string& path);
+using embed::ResolvedDiskPath;
 
 // Fails for a disk that cannot be used even if it may be erased.
 absl::StatusOr<std::vector<HostDisk>> InspectHostDisks(const std::vector<embed::HostDrive>& given,

@@ -13,7 +13,7 @@
 
 #include "absl/status/statusor.h"
 #include "lib/base/reasons.h"
-#include "lib/embed/disks/appliance_disks.h"
+#include "lib/embed/disks/drive_assignment.h"
 #include "lib/host/daemons.h"
 #include "lib/host/layout.h"
 

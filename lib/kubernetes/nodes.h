@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "lib/embed/disks/appliance_disks.h"
+#include "lib/embed/disks/drive_assignment.h"
 
 namespace storpool::kubernetes {
 

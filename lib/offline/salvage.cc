@@ -38,19 +38,6 @@ absl::Status Transfer(const Loop& loop, env::Device& device, DeviceOp op, uint64
   return io.Wait(loop);
 }
 
-// File systems, partition tables, RAID and our own disks all have a signature near one end.
-absl::Status CheckBlank(const Loop& loop, env::Device& target) {
-  const Buffer bytes = loop.pool.Allocate(kCopyPieceBytes);
-  const uint64_t end = target.info().size_bytes / kBlockBytes * kBlockBytes;
-  for (const uint64_t at : {uint64_t{0}, end - kCopyPieceBytes}) {
-    SP_RETURN_IF_ERROR(Transfer(loop, target, DeviceOp::kRead, at, bytes));
-    if (IsAllZero(bytes)) continue;
-    return absl::AlreadyExistsError(
-        "the target has data in its first or last MiB: specify a new file or a blank device");
-  }
-  return absl::OkStatus();
-}
-
 // Unreadable sectors become zeroes, which the checksums then reject.
 absl::StatusOr<Buffer> ReadAroundErrors(OfflineDisk& source, uint64_t at, size_t size_bytes,
                                         SalvageReport& report) {
@@ -143,13 +130,12 @@ absl::Status RepairCopy(const OfflineDisk& source, env::Device& target, SalvageR
 }  // namespace
 
 absl::StatusOr<SalvageReport> Salvage(OfflineDisk& source, env::Device& target, bool is_zeroed,
-                                      const Progress& progress, env::Device* raw_target) {
+                                      const Progress& progress) {
   if (target.info().size_bytes < source.superblock().size_bytes) {
     return absl::FailedPreconditionError("the target is too small: it needs " +
                                          std::to_string(source.superblock().size_bytes) + " bytes");
   }
   SP_RETURN_IF_ERROR(chunkstore::CheckGeometry(source.superblock(), target.info()));
-  SP_RETURN_IF_ERROR(CheckBlank(source.loop(), raw_target != nullptr ? *raw_target : target));
   SalvageReport report;
   SP_RETURN_IF_ERROR(CopyDisk(source, target, is_zeroed, progress, report));
   SP_RETURN_IF_ERROR(RepairCopy(source, target, report));

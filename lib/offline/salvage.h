@@ -1,7 +1,7 @@
 // Makes a repaired copy of a damaged disk, which a node can serve in its place (design 4.20).
 //
-// Invariants: the source is only read; a target that is not blank is refused; the target is no
-// valid disk until everything else has been copied.
+// Invariants: the source is only read; the target is no valid disk until everything else has been
+// copied.
 #pragma once
 
 #include <cstdint>
@@ -25,9 +25,9 @@ struct SalvageReport {
   uint64_t damaged_chains = 0;  // the log has a gap: any of their blocks may be stale
 };
 
-// `is_zeroed`: all of the target reads as zeroes, so none are written. `raw_target` is the
-// device below an encrypted target.
+// `is_zeroed`: all of the target reads as zeroes, so none are written. The caller has made sure
+// that it may be overwritten.
 absl::StatusOr<SalvageReport> Salvage(OfflineDisk& source, env::Device& target, bool is_zeroed,
-                                      const Progress& progress, env::Device* raw_target = nullptr);
+                                      const Progress& progress);
 
 }  // namespace storpool::offline

@@ -5,6 +5,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <cstdio>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -29,6 +30,7 @@
 #include "lib/json/json.h"
 #include "lib/rpc/channel.h"
 #include "lib/server/config/settings.h"
+#include "tests/integration/bad_sector.h"
 
 namespace storpool::embed {
 namespace {
@@ -45,15 +47,18 @@ struct Content {
   Needs to_format, to_set_up, to_erase;
   std::function<void(std::string& path)> make;  // on a blank file; it may append a range
   bool is_own_disk = false;                     // then a host may also keep it
-  bool is_open = false;                         // in another program
+  bool is_open = false;                         // in another program, by another path
+  Needs to_salvage = to_format;
 };
 
 struct Way {
   const char* name;
-  Needs Content::*needs;
+  Needs Content::*needs;  // nullptr: it must refuse every content
   bool has_force;
   std::function<absl::Status(const std::string& path, bool force)> run;
   bool takes_ranges = true;
+  const char* refusal = "";  // a part of each, so that it does not fail for another reason
+  bool takes_own_disks = needs == &Content::to_set_up;
 };
 
 std::string FileOf(const std::string& path) { return path.substr(0, path.find('@')); }
@@ -67,7 +72,7 @@ std::map<off_t, std::string> BytesOf(const std::string& path) {
     const off_t end = lseek(file.fd(), at, SEEK_HOLE);
     at -= at % std::ssize(zeroes);
     for (std::string block = zeroes; at < end; at += std::ssize(block)) {
-      SP_CHECK(pread(file.fd(), block.data(), block.size(), at) == std::ssize(block));
+      SP_CHECK(pread64(file.fd(), block.data(), block.size(), at) == std::ssize(block));
       if (block != zeroes) parts[at] = block;
     }
   }
@@ -160,6 +165,15 @@ class OverwriteTest : public testing::TestWithParam<size_t> {
     return code == 0 ? absl::OkStatus() : absl::UnknownError(said_ + err.str());
   }
 
+  static absl::Status DiskTool(const std::string& words) {
+    FILE* const tool = popen(("cli/disk/storpool_disk " + words + " 2>&1").c_str(), "r");
+    std::string said;
+    for (int c = 0; (c = std::fgetc(tool)) != EOF;) said += static_cast<char>(c);
+    const int status = pclose(tool);
+    EXPECT_TRUE(WIFEXITED(status) && WEXITSTATUS(status) <= 1) << said;
+    return status == 0 ? absl::OkStatus() : absl::UnknownError(said);
+  }
+
   absl::Status SetUpWith(const std::string& path, bool erase, std::optional<std::string> token) {
     host::HostSetupOptions setup = NewHost();
     setup.disks = {{path}};
@@ -195,7 +209,15 @@ class OverwriteTest : public testing::TestWithParam<size_t> {
     }
   }
 
+  static void WritePartitionTable(const std::string& path) {
+    WriteAt(path, 446, {"\0\0\0\0\x83\0\0\0\0\x08\0\0\0\0\x01\0", 16});
+    WriteAt(path, 510, "\x55\xaa");
+  }
+
   std::vector<Content> BlankAndForeign() {
+    const auto bad_sector = [](uint64_t at) {
+      return [at](std::string& path) { WriteAt(path, at, std::string(kBadSector)); };
+    };
     return {
         {"blank", kNothing, kNothing, kForce, [](auto&) {}},
         {"unknown data", kForce, kForce, kNever, [](auto& path) { WriteAt(path, 9000, "notes"); }},
@@ -204,10 +226,24 @@ class OverwriteTest : public testing::TestWithParam<size_t> {
         {"a range of a partitioned drive", kForce, kForce, kNever,
          [](auto& path) {
            std::filesystem::resize_file(path, 2 * kDriveBytes);
-           WriteAt(path, 446, {"\0\0\0\0\x83\0\0\0\0\x08\0\0\0\0\x01\0", 16});
-           WriteAt(path, 510, "\x55\xaa");
+           WritePartitionTable(path);
            path += "@64M+64M";
          }},
+        {"a partition with a disk", kForce, kForce, kForce,
+         [this](auto& path) {
+           std::filesystem::resize_file(path, 2 * kDriveBytes);
+           Make({.path = path + "@1M+64M", .cluster = kOtherCluster});
+           WritePartitionTable(path);
+         }},
+        {.name = "unknown data in the last MiB",
+         .to_format = kNothing,
+         .to_set_up = kNothing,
+         .to_erase = kForce,
+         .make = [](auto& path) { WriteAt(path, kDriveBytes - 9000, "notes"); },
+         .to_salvage = kNever},
+        {"an unreadable header", kForce, kForce, kNever, bad_sector(0)},
+        {"an unreadable sector near the end", kForce, kNever, kNever,
+         bad_sector(kDriveBytes - kMib / 2)},
         {"open in another program", kNever, kNever, kNever, [](auto&) {}, false, true},
     };
   }
@@ -322,15 +358,51 @@ class OverwriteTest : public testing::TestWithParam<size_t> {
          }},
         {"disk erase", &Content::to_erase, true,
          [this](auto& path, bool force) { return Ctl("disk erase " + path, force); }},
-        {"storpool_disk salvage", &Content::to_format, false,
+        {"storpool_disk salvage", &Content::to_salvage, false,
          [source = Make({.cluster = cluster_})](auto& path, bool) {
-           const std::string command =
-               absl::StrCat("cli/disk/storpool_disk salvage ", source, " ", path);
-           const int status = std::system(command.c_str());
-           EXPECT_TRUE(WIFEXITED(status) && WEXITSTATUS(status) <= 1) << status;
-           return status == 0 ? absl::OkStatus() : absl::UnknownError(command);
+           return DiskTool("salvage " + source + " " + path);
          },
          /*takes_ranges=*/false},
+    };
+  }
+
+  // They write only to a new file, or to what they recognize as theirs.
+  std::vector<Way> Refusers() {
+    const auto output = [this](const char* command) {
+      const auto run = [=, this](auto& path, bool) {
+        return Ctl(absl::StrCat(command, " ", FileOf(path)));
+      };
+      return Way{command, nullptr, false, run, false, "exists"};
+    };
+    const std::string disk = Make({.cluster = cluster_}), key = NewPath(), link = NewPath();
+    EXPECT_EQ(CreateKeyFileIfMissing(key, entropy_), absl::OkStatus());
+    std::filesystem::create_symlink(Blank(), link);
+    const std::string journaled = Make({.cluster = cluster_, .journal = link});
+    return {
+        output("metadata backup"),
+        output("secret rotate start"),
+        output("disk key generate"),
+        {"storpool_disk export", nullptr, false,
+         [=](auto& path, bool) { return DiskTool("export 1 " + FileOf(path) + " " + disk); }, false,
+         "exists"},
+        {"storpool_disk summary", nullptr, false,
+         [=](auto& path, bool) { return DiskTool("summary " + FileOf(path) + " " + disk); }, false,
+         "exists"},
+        {"disk key change, with a wrong key", nullptr, false,
+         [=, this](auto& path, bool) {
+           return Ctl("disk key change " + path + " " + key + " key " + key);
+         },
+         true, "invalidParam"},
+        {"disk journal remove, where the journal was", nullptr, true,
+         [=, this](auto& path, bool force) {
+           std::filesystem::remove(link);
+           std::filesystem::create_symlink(FileOf(path), link);
+           return Ctl("disk journal remove " + journaled, force);
+         },
+         false, "its journal"},
+        {"disk add", nullptr, false,
+         [this](auto& path, bool) { return Ctl("disk add " + path + " server 1"); }, true,
+         folder_.c_str(), /*takes_own_disks=*/true},
     };
   }
 
@@ -347,6 +419,10 @@ class OverwriteTest : public testing::TestWithParam<size_t> {
          [this](auto& path, bool) {
            return appliance::Appliance::Open(OptionsOf({path})).status();
          }},
+        {"Appliance::Open, as journal", &Content::to_format, false,
+         [this](auto& path, bool) {
+           return appliance::Appliance::Open(OptionsOf({Blank(), 0, path})).status();
+         }},
         {"Appliance::AddDisk", &Content::to_set_up, false,
          [this](auto& path, bool) { return host_->AddDisk({path}).status(); }},
         {"Appliance::AddDisk, as journal", &Content::to_format, false,
@@ -362,20 +438,24 @@ class OverwriteTest : public testing::TestWithParam<size_t> {
     const std::string file = Blank(static_cast<uint64_t>(before.rbegin()->first));
     for (const auto& [at, bytes] : before) WriteAt(file, static_cast<uint64_t>(at), bytes);
     const std::string path = file + sample.substr(FileOf(sample).size());
-    const auto held = content.is_open ? env::nvme::OpenAnyDevice(reactor_, path).value() : nullptr;
-    const Needs needs = way.takes_ranges || path == file ? content.*way.needs : kNever;
+    const std::string alias = NewPath();
+    if (content.is_open) std::filesystem::create_hard_link(file, alias);
+    const auto held = content.is_open ? env::nvme::OpenAnyDevice(reactor_, alias).value() : nullptr;
+    const bool may_write = way.needs != nullptr && (way.takes_ranges || path == file);
+    const Needs needs = may_write ? content.*way.needs : kNever;
     const uint64_t store = DiskAt(path).id;
     for (const bool force : {false, true}) {
       if (force && !way.has_force) break;
       const absl::Status status = way.run(path, force);
       SCOPED_TRACE(absl::StrCat(way.name, force ? " by force: " : ": ", content.name));
-      if (content.is_own_disk && way.needs == &Content::to_set_up && !force && status.ok()) {
+      if (content.is_own_disk && way.takes_own_disks && !force && status.ok()) {
         EXPECT_EQ(DiskAt(path).id, store);
         break;
       }
       const bool is_allowed = needs == kNothing || (needs == kForce && force);
       EXPECT_EQ(status.ok(), is_allowed) << status;
-      const bool erases_blank = way.needs == &Content::to_erase && content.to_format == kNothing;
+      EXPECT_TRUE(content.is_open || absl::StrContains(status.message(), way.refusal)) << status;
+      const bool erases_blank = way.needs == &Content::to_erase && content.to_salvage == kNothing;
       EXPECT_EQ(BytesOf(path) != before, is_allowed && !erases_blank);
       if (status.ok()) break;
     }
@@ -400,7 +480,7 @@ class OverwriteTest : public testing::TestWithParam<size_t> {
 
 // The parameter chooses a group of contents, so that the groups can run side by side.
 TEST_P(OverwriteTest, EveryContentWithEveryWay) {
-  const std::vector<Way> ways[] = {Commands(), Calls()};
+  const std::vector<Way> ways[] = {Commands(), Refusers(), Calls()};
   const std::vector<Content> groups[] = {BlankAndForeign(), Disks(), Journals(), Ranges()};
   for (const Content& content : groups[GetParam()]) {
     std::string sample = Blank();

@@ -111,7 +111,8 @@ absl::Status RestoreToFile(Repository& repository, const BackupInfo& info, const
   }
   SP_ASSIGN_OR_RETURN(const Manifest manifest,
                       repository.ReadManifest(info.series(), info.number()));
-  const env::FileOptions options = {.suffix = ".partial-XXXXXX", .error = FileError};
+  const env::FileOptions options = {
+      .replaces = false, .suffix = ".partial-XXXXXX", .error = FileError};
   SP_ASSIGN_OR_RETURN(const auto file, env::DurableFile::Begin(path, options));
   SP_RETURN_IF_ERROR(DownloadToFile(repository, manifest, file->fd(), path, missing));
   return file->Finish();

@@ -17,26 +17,22 @@ namespace {
 
 constexpr uint64_t kDiscardPieceBytes = 1u << 30;
 
-// A request cannot be taken back from a drive, so this waits for as long as it takes.
-absl::Status RunUntilSet(env::PosixReactor& reactor, const std::optional<absl::Status>& result) {
-  while (!result) reactor.Turn(Duration::Seconds(1));
-  return *result;
-}
-
 absl::Status RunRequest(env::PosixReactor& reactor, env::Device& device, env::DeviceIo::Op op,
                         uint64_t offset_bytes, std::span<uint8_t> memory,
                         uint64_t discard_bytes = 0) {
   struct Request final : env::DeviceIo {
-    void OnDone(const absl::Status& status) override { result = status; }
-    std::optional<absl::Status> result;
+    void OnDone(const absl::Status& status) override { done(status); }
+    std::function<void(absl::Status)> done;
   } request;
   const env::IoSlice slice{memory.data(), memory.size()};
   request.op = op;
   request.offset_bytes = offset_bytes;
   request.discard_bytes = discard_bytes;
   if (!memory.empty()) request.slices = {&slice, 1};
-  device.Queue(&request);
-  return RunUntilSet(reactor, request.result);
+  return AwaitDrive(reactor, [&](auto done) {
+    request.done = done;
+    device.Queue(&request);
+  });
 }
 
 absl::Status FlushDrive(env::PosixReactor& reactor, env::Device& device) {
@@ -54,22 +50,15 @@ absl::StatusOr<std::unique_ptr<env::RealDevice>> OpenStoppedDisk(env::PosixReact
 }  // namespace
 
 absl::StatusOr<chunkstore::KeyArea> AwaitKeyArea(env::PosixReactor& reactor, env::Device& device) {
-  absl::StatusOr<chunkstore::KeyArea> area;
-  std::optional<absl::Status> result;
-  chunkstore::ReadKeyArea(device, reactor.pool(), [&](absl::StatusOr<chunkstore::KeyArea> read) {
-    result = read.status();
-    area = std::move(read);
-  });
-  SP_RETURN_IF_ERROR(RunUntilSet(reactor, result));
-  return area;
+  return AwaitDrive<absl::StatusOr<chunkstore::KeyArea>>(
+      reactor, [&](auto done) { chunkstore::ReadKeyArea(device, reactor.pool(), done); });
 }
 
 absl::Status StoreKeyArea(env::PosixReactor& reactor, env::Device& device,
                           const chunkstore::KeyArea& former, const chunkstore::KeyHeader& header) {
-  std::optional<absl::Status> result;
-  chunkstore::WriteKeyArea(device, reactor.pool(), former, header,
-                           [&result](absl::Status status) { result = std::move(status); });
-  return RunUntilSet(reactor, result);
+  return AwaitDrive(reactor, [&](auto done) {
+    chunkstore::WriteKeyArea(device, reactor.pool(), former, header, done);
+  });
 }
 
 absl::StatusOr<std::optional<UnlockedDisk>> UnlockDisk(env::PosixReactor& reactor,

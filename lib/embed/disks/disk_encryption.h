@@ -7,6 +7,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "absl/status/statusor.h"
 #include "lib/embed/disks/disk_key.h"
@@ -16,6 +17,16 @@
 namespace storpool::embed {
 
 using EraseProgress = std::function<void(uint64_t done_bytes, uint64_t all_bytes)>;
+
+// Returns what the callback that `start` is given gets. A request cannot be taken back from a
+// drive, so this waits for as long as it takes.
+template <class Result = absl::Status, class Start>
+Result AwaitDrive(env::PosixReactor& reactor, const Start& start) {
+  std::optional<Result> result;
+  start([&result](Result done) { result = std::move(done); });
+  while (!result) reactor.Turn(Duration::Seconds(1));
+  return *std::move(result);
+}
 
 // As in lib/chunkstore/key_area.h.
 absl::StatusOr<chunkstore::KeyArea> AwaitKeyArea(env::PosixReactor& reactor, env::Device& device);

@@ -35,15 +35,6 @@ std::string Named(const DiskInitOptions& options) {
   return absl::StrCat(options.path == options.journal ? "journal " : "disk ", options.path);
 }
 
-// Runs the reactor until `result` is there.
-template <class Result>
-absl::StatusOr<Result> Await(env::PosixReactor& reactor, const DiskInitOptions& options,
-                             const std::shared_ptr<std::optional<Result>>& result) {
-  if (reactor.RunUntil([&] { return result->has_value(); }, kPatience)) return **result;
-  return absl::DeadlineExceededError(
-      absl::StrCat(Named(options), " does not answer; check the system log"));
-}
-
 void Warn(const DiskInitOptions& options, const std::string& text) {
   if (options.warn) options.warn(text);
 }
@@ -80,10 +71,10 @@ absl::Status Format(env::Device& device, env::PosixReactor& reactor, const DiskI
                       .store = store,
                       .overwrite = options.force},
                      [done](absl::Status status) { *done = std::move(status); });
-  const absl::StatusOr<absl::Status> status = Await(reactor, options, done);
-  if (!status.ok()) return status.status();
-  if (status->ok()) return absl::OkStatus();
-  return absl::Status(status->code(), absl::StrCat(Named(options), ": ", status->message()));
+  reactor.RunUntil([&] { return done->has_value(); }, kPatience);
+  if (!*done)
+    return absl::DeadlineExceededError(Named(options) + " does not answer; check the system log");
+  return AboutDisk(options.path, **done);
 }
 
 // Makes the file if there is none; true if it did.
@@ -222,11 +213,10 @@ DiskInitOptions OfJournal(const DiskInitOptions& disk) {
 template <class Start>
 absl::Status ChangeJournal(env::PosixReactor& reactor, const Target& disk, const Target& flash,
                            const Start& start) {
-  std::optional<absl::Status> result;
-  start(chunkstore::JournalChange{disk.device(), flash.device(), reactor.pool(),
-                                  [&result](absl::Status status) { result = std::move(status); }});
-  while (!result) reactor.Turn(Duration::Seconds(1));
-  return AboutDisk(disk.path(), *result);
+  return AboutDisk(
+      disk.path(), AwaitDrive(reactor, [&](auto done) {
+        start(chunkstore::JournalChange{disk.device(), flash.device(), reactor.pool(), done});
+      }));
 }
 
 absl::Status AddJournal(env::PosixReactor& reactor, const Target& disk, const Target& flash,
@@ -238,11 +228,10 @@ absl::Status AddJournal(env::PosixReactor& reactor, const Target& disk, const Ta
 
 absl::StatusOr<chunkstore::StoreIdentity> IdentityOf(env::PosixReactor& reactor,
                                                      const Target& disk) {
-  using Answer = absl::StatusOr<chunkstore::StoreIdentity>;
-  const auto found = std::make_shared<std::optional<Answer>>();
-  chunkstore::ChunkStore::Identify(disk.device(), reactor, reactor.pool(),
-                                   [found](Answer answer) { *found = std::move(answer); });
-  SP_ASSIGN_OR_RETURN(const Answer identity, Await(reactor, {.path = disk.path()}, found));
+  const auto identity =
+      AwaitDrive<absl::StatusOr<chunkstore::StoreIdentity>>(reactor, [&](auto done) {
+        chunkstore::ChunkStore::Identify(disk.device(), reactor, reactor.pool(), done);
+      });
   return identity.ok() ? identity : AboutDisk(disk.path(), identity.status());
 }
 

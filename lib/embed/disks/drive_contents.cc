@@ -176,6 +176,8 @@ bool HasJournalRemains(const Drive& drive, Extent range) {
   return false;
 }
 
+bool IsZero(const std::string& bytes) { return bytes.find_first_not_of('\0') == std::string::npos; }
+
 absl::StatusOr<std::string> SignatureOf(const Drive& drive, Extent extent) {
   env::DeviceInfo info = drive.info;
   info.size_bytes = extent.end - extent.begin;
@@ -201,8 +203,7 @@ absl::StatusOr<std::string> FindForeignData(const Drive& drive, const env::DiskP
   if (is_ours) return "";
   const auto first = drive.read(range.begin, std::min(kMib, range.end - range.begin));
   if (!first.ok()) return first.status();
-  const bool is_zero = first->find_first_not_of('\0') == std::string::npos;
-  return is_zero ? "" : "is not empty: it holds unknown data";
+  return IsZero(*first) ? "" : "is not empty: it holds unknown data";
 }
 
 absl::StatusOr<DriveContents> Inspect(const Drive& drive, const env::DiskPlace& place,
@@ -215,13 +216,22 @@ absl::StatusOr<DriveContents> Inspect(const Drive& drive, const env::DiskPlace& 
   if (drive.info.size_bytes == 0 || range.end > drive.info.size_bytes) return contents;
   if (search == DriveSearch::kStart) {
     if (const auto first = OccupantAtStart(drive, range)) contents.occupants = {*first};
+    if (!contents.is_blank() || contents.place.size_bytes < kMib) return contents;
+    for (const int copy : {0, 1}) {
+      const uint64_t at = chunkstore::SuperblockOffset(contents.place.size_bytes, copy);
+      const absl::Status read = drive.read(range.begin + at, chunkstore::kSuperblockBytes).status();
+      if (!read.ok()) return absl::DataLossError(read.message());
+    }
     return contents;
   }
   contents.occupants = FindOccupants(drive, range);
   const bool is_ours = !contents.occupants.empty();
   if (is_ours && contents.occupants.front().offset_bytes <= range.begin) return contents;
   SP_ASSIGN_OR_RETURN(contents.foreign, FindForeignData(drive, place, range, is_ours));
-  contents.has_journal_remains = contents.is_blank() && HasJournalRemains(drive, range);
+  if (!contents.is_blank()) return contents;
+  contents.has_journal_remains = HasJournalRemains(drive, range);
+  const uint64_t last_bytes = std::min(kMib, contents.place.size_bytes);
+  contents.has_data_at_end = !IsZero(drive.read(range.end - last_bytes, last_bytes).value_or(""));
   return contents;
 }
 
@@ -326,8 +336,7 @@ absl::StatusOr<DriveContents> ReadDriveContents(const env::DiskPlace& place, Dri
 }
 
 Occupant DiskAt(const std::string& place) {
-  const auto start = ReadDriveContents(env::ParseDiskPlace(place).value_or(env::DiskPlace{place}),
-                                       DriveSearch::kStart);
+  const auto start = ReadDriveContents(PlaceOf(place), DriveSearch::kStart);
   const Occupant* first = start.ok() ? start->Only() : nullptr;
   return first == nullptr || first->is_journal ? Occupant() : *first;
 }
@@ -348,20 +357,26 @@ absl::Status CheckGrowsOverNothing(const std::string& place) {
                    ", and the first would grow over the others; name its range, or erase them"));
 }
 
+env::DiskPlace PlaceOf(const std::string& place) {
+  return env::ParseDiskPlace(place).value_or(env::DiskPlace{place});
+}
+
+std::string ResolvedDiskPath(const std::string& place) {
+  const std::string device = PlaceOf(place).path;
+  if (env::nvme::IsPciDrive(device)) return place;
+  std::error_code error;
+  const std::string absolute = std::filesystem::absolute(device, error);
+  const std::string resolved = std::filesystem::weakly_canonical(absolute, error);
+  return (error ? absolute : resolved) + place.substr(device.size());
+}
+
 bool Overlap(const std::string& one, const std::string& other) {
-  const auto place_of = [](const std::string& text) {
-    env::DiskPlace place = env::ParseDiskPlace(text).value_or(env::DiskPlace{text});
-    std::error_code error;
-    const std::string real =
-        std::filesystem::weakly_canonical(std::filesystem::absolute(place.path, error), error);
-    if (!error) place.path = real;
-    return place;
-  };
   const auto ends_before = [](const env::DiskPlace& first, const env::DiskPlace& second) {
     return first.is_range() && first.offset_bytes + first.size_bytes <= second.offset_bytes;
   };
-  const env::DiskPlace a = place_of(one), b = place_of(other);
-  return a.path == b.path && !ends_before(a, b) && !ends_before(b, a);
+  const env::DiskPlace a = PlaceOf(one), b = PlaceOf(other);
+  return ResolvedDiskPath(a.path) == ResolvedDiskPath(b.path) && !ends_before(a, b) &&
+         !ends_before(b, a);
 }
 
 }  // namespace storpool::embed

@@ -40,6 +40,7 @@ struct DriveContents {
   std::vector<Occupant> occupants;   // that overlap the place, by offset
   std::string foreign;               // "is not empty: it holds unknown data"; empty: none was seen
   bool has_journal_remains = false;  // it looks blank, but a removed journal has left data
+  bool has_data_at_end = false;      // it looks blank, but its last MiB is not zero
 
   bool is_blank() const { return occupants.empty() && foreign.empty(); }
   // The only occupant, if it begins where the place does; else nullptr.
@@ -55,7 +56,8 @@ struct DriveContents {
   std::string Describe(const std::optional<ClusterUuid>& own = {}) const;
 };
 
-// kStart finds only an occupant that begins where the place does, so it proves no place blank.
+// kStart finds only an occupant that begins where the place does, so it proves no place blank. It
+// fails with kDataLoss if it finds none, and cannot read where a disk would have a header.
 enum class DriveSearch : uint8_t { kAll, kStart };
 // Blocks. On a hard disk kAll can take a minute.
 absl::StatusOr<DriveContents> ReadDriveContents(const env::DiskPlace& place,
@@ -65,6 +67,10 @@ Occupant DiskAt(const std::string& place);
 // kAlreadyExists if the disk at the start of the place would grow over another occupant when it is
 // opened. Quick if that disk fills the place.
 absl::Status CheckGrowsOverNothing(const std::string& place);
+// What is no valid range is taken for a path.
+env::DiskPlace PlaceOf(const std::string& place);
+// The place without symbolic links, so that two names of one disk compare equal.
+std::string ResolvedDiskPath(const std::string& place);
 // Whether two places, as users write them, have bytes in common.
 bool Overlap(const std::string& one, const std::string& other);
 

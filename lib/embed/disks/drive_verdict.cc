@@ -45,10 +45,6 @@ std::string DriveVerdict::Describe() const {
                     : "holds a damaged disk, or one of a newer release";
 }
 
-absl::Status DriveVerdict::Refusal(const std::string& path, const std::string& remedy) const {
-  return absl::AlreadyExistsError(absl::StrCat("disk ", path, " ", Describe(), "; ", remedy));
-}
-
 absl::Status DriveVerdict::CheckErasable(bool force) const {
   if (const Occupant* cut = contents.Cut()) {
     return absl::FailedPreconditionError(absl::StrCat(
@@ -81,7 +77,9 @@ absl::StatusOr<DriveVerdict> JudgeDrive(const std::string& path, const ClusterUu
   DriveVerdict verdict = Judge(ReadDriveContents(place, DriveSearch::kStart), cluster);
   if (absl::IsFailedPrecondition(verdict.fault)) return AboutDisk(path, verdict.fault);
   if (verdict.OwnDisk() != nullptr && verdict.contents.Named() != nullptr) return verdict;
-  return Judge(ReadDriveContents(place), cluster);
+  if (absl::IsDataLoss(verdict.fault) && verdict.kind == Kind::kUnreadable) return verdict;
+  SP_ASSIGN_OR_RETURN(DriveContents contents, ReadDriveContents(place));
+  return Judge(std::move(contents), cluster);
 }
 
 absl::Status AboutDisk(const std::string& path, const absl::Status& status) {

@@ -33,15 +33,14 @@ struct DriveVerdict {
   const Occupant* OwnDisk() const;
   // Completes "disk PATH ...". Empty if it is blank.
   std::string Describe() const;
-  // kAlreadyExists: "disk PATH ...; REMEDY".
-  absl::Status Refusal(const std::string& path, const std::string& remedy) const;
   // Whether the drive has something that may be erased. The caller checks whose it is.
   absl::Status CheckErasable(bool force) const;
 };
 
 DriveVerdict Judge(absl::StatusOr<DriveContents> contents, const ClusterUuid& cluster);
 // For a drive that is to serve the cluster. Fails if it is in use, too small, or a disk that only
-// another release can open. Blocks, but not for long if a disk of the cluster fills the place.
+// another release can open. It fails also if the drive cannot be read, unless that may be a disk's
+// damaged header. Blocks, but not for long if a disk of the cluster fills the place.
 absl::StatusOr<DriveVerdict> JudgeDrive(const std::string& path, const ClusterUuid& cluster);
 
 // The status, as "disk PATH: ...".

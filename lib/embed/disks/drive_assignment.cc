@@ -1,4 +1,4 @@
-#include "lib/embed/disks/appliance_disks.h"
+#include "lib/embed/disks/drive_assignment.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -18,10 +18,9 @@
 namespace storpool::embed {
 namespace {
 
-constexpr char kChooseAnother[] = "choose another disk, or erase this one if its data can go";
-
 absl::Status Occupied(const std::string& path, const std::string& how) {
-  return absl::AlreadyExistsError(absl::StrCat("disk ", path, " ", how, "; ", kChooseAnother));
+  return absl::AlreadyExistsError(absl::StrCat(
+      "disk ", path, " ", how, "; choose another disk, or erase this one if its data can go"));
 }
 
 absl::StatusOr<AssignedDisk> Inspect(const HostDrive& drive, const ClusterUuid& cluster,
@@ -36,7 +35,7 @@ absl::StatusOr<AssignedDisk> Inspect(const HostDrive& drive, const ClusterUuid& 
   SP_ASSIGN_OR_RETURN(const DriveVerdict verdict, JudgeDrive(path, cluster));
   SP_RETURN_IF_ERROR(AboutDisk(path, verdict.fault));
   const Occupant* own = verdict.OwnDisk();
-  if (!own && !verdict.is_blank()) return verdict.Refusal(path, kChooseAnother);
+  if (!own && !verdict.is_blank()) return Occupied(path, verdict.Describe());
   if (!own && drive.is_own_only) return absl::NotFoundError("disk " + path + " is blank now");
   SP_RETURN_IF_ERROR(CreateMissingFile(drive.journal, drive.journal_create_bytes, created));
   if (!own) return AssignedDisk{drive, {}, {}, /*is_blank=*/true};

@@ -1,5 +1,5 @@
-// Decides what each drive given to an appliance is: one of its own, a new one, one that has failed,
-// or a mistake.
+// The drives that a host is given. For an appliance, which numbers its disks itself, it decides
+// what each is: one of its own, a new one, one that has failed, or a mistake.
 //
 // Invariant: nothing here changes existing data.
 #pragma once
