@@ -89,4 +89,21 @@ absl::Status AddNewDrives(const host::HostLayout& layout, const host::HostConfig
   return first_error;
 }
 
+absl::Status DropForgottenDrives(const host::HostLayout& layout, rpc::AdminClient& admin) {
+  if (!host::PathExists(layout.activated())) return absl::OkStatus();
+  SP_ASSIGN_OR_RETURN(host::HostConfig config, host::LoadHostConfig(layout));
+  SP_ASSIGN_OR_RETURN(const DiskListAnswer list, admin.Ask(DiskListRequest(), kCallMs));
+  std::multiset<std::string> known;
+  for (const DiskInfo& info : list.disks()) {
+    if (info.disk().node() == config.id) known.insert(host::ResolvedDiskPath(info.device().path()));
+  }
+  const size_t dropped = std::erase_if(config.disks, [&known](const std::string& path) {
+    return !known.contains(host::ResolvedDiskPath(path));
+  });
+  // A disk without a path of its own may come back at one of the others.
+  if (dropped == 0 || known.empty() || config.disks.size() != known.size()) return absl::OkStatus();
+  return host::ChangeHostSettings(layout,
+                                  {{"STORPOOL_NODE_DISKS", absl::StrJoin(config.disks, ",")}});
+}
+
 }  // namespace storpool::kubernetes

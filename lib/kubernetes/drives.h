@@ -26,4 +26,8 @@ absl::Status NoticeReplacedDrives(const host::HostLayout& layout, const host::Ho
 absl::Status AddNewDrives(const host::HostLayout& layout, const host::HostConfig& config,
                           const std::vector<embed::HostDrive>& drives, env::LogSink& log);
 
+// Takes the drives of forgotten disks out of the node's settings, or its next start would bring
+// them back. A host keeps its last drive, because without one it is no storage host.
+absl::Status DropForgottenDrives(const host::HostLayout& layout, rpc::AdminClient& admin);
+
 }  // namespace storpool::kubernetes

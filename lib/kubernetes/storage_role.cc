@@ -92,8 +92,9 @@ class StorageRole final : public Role {
   absl::Status PrepareStop() override {
     const absl::StatusOr<host::HostConfig> config = host::LoadHostConfig(layout_);
     if (!config.ok() || api_.IsUninstalled()) return absl::OkStatus();
-    const absl::StatusOr<std::string> warning =
-        departure_.Check(PodHostOf(*config, *host::ConnectAsHost(layout_, *config)));
+    const auto admin = host::ConnectAsHost(layout_, *config);
+    if (has_met_cluster_) DropForgottenDrives(layout_, *admin).IgnoreError();
+    const absl::StatusOr<std::string> warning = departure_.Check(PodHostOf(*config, *admin));
     if (!warning.value_or("").empty()) {
       log_.Log(env::LogLevel::kWarning, kComponent, "stopping, although " + *warning);
     }
@@ -241,7 +242,8 @@ class StorageRole final : public Role {
       if (!own_.site.empty()) SP_RETURN_IF_ERROR(admin.Ask(site, kCallMs).status());
       has_place_ = true;
     }
-    return AddNewDrives(layout_, config, own_.drives, log_);
+    SP_RETURN_IF_ERROR(AddNewDrives(layout_, config, own_.drives, log_));
+    return DropForgottenDrives(layout_, admin);
   }
 
   void Warn(const absl::Status& status) {

@@ -141,6 +141,22 @@ class PodsTest(unittest.TestCase):
             pod.terminate()
         self.wait(lambda: all(pod.has_ended() for pod in self.pods))
 
+    def test_a_forgotten_disk_does_not_return(self):
+        def disks():
+            return self.ask("host list")[0]["disks"]
+
+        pod, others = self.pods[0], f"\\nnode2 drives=512M\\n{THIRD}"
+        pod.edits = {others: ",512M"}
+        self.start(pod)
+        kept, forgotten = disks()
+        for verb in ("softEject", "remove", "forget"):
+            self.ask(f"disk {forgotten} {verb}")
+        pod.terminate()
+        self.wait(pod.has_ended)
+        pod.edits = {others: ""}
+        self.start(pod)
+        self.assertEqual(disks(), [kept])
+
     @only_if_long
     def test_any_order_makes_one_cluster(self):
         for order in (None, *itertools.permutations(range(3))):
