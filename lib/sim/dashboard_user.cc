@@ -96,8 +96,10 @@ std::shared_ptr<DashboardUser::Answer> DashboardUser::Send(const Request& reques
 bool DashboardUser::Check(const Request& request, const Answer& answer) {
   const bool is_busy = absl::StrContains(answer.body, R"("name":"busy")");
   if (!answer.came || answer.code == 503 || answer.code == 504 || is_busy) return false;
+  // A refusal names the volume that the request has named.
+  const bool repeats = answer.code == 404 && absl::StrContains(request.body, R"("v")");
   const bool sees_others =
-      request.token == kTenant && absl::StrContains(answer.body, R"("name":"v")");
+      request.token == kTenant && !repeats && absl::StrContains(answer.body, R"("name":"v")");
   if (answer.code == request.expected && !sees_others) return true;
   verdict_.Update(absl::InternalError(absl::StrCat("dashboard: ", request.token, " sends ",
                                                    request.path, " ", request.body, ", and gets ",
