@@ -276,6 +276,15 @@ TEST_F(ClusterTest, ErrorsNameTheirCauseOnEachThread) {
                 .details()
                 .reason,
             "noSuchClient");
+  const ErrorDetails advised = cluster_
+                                   .Call("IscsiChange", R"({"commands": [
+      {"createPortalGroup": "g"},
+      {"createPortal": {"portalGroup": "g", "controller": 77, "ip": "10.0.0.1"}}]})")
+                                   .error()
+                                   .details();
+  ASSERT_EQ(advised.remedies.size(), 1u);
+  EXPECT_EQ(advised.remedies[0].machine, "client 77");
+  EXPECT_THAT(advised.json, HasSubstr(R"("action":"START")"));
   EXPECT_EQ(cluster_.Call("Watch").error().details().json, "{}");
 }
 

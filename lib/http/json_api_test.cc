@@ -339,6 +339,17 @@ TEST_F(JsonApiTest, ErrorsNameTheirObjects) {
             "noSuchClient");
 }
 
+TEST_F(JsonApiTest, ErrorsHaveTheStepsOfTheirRemedies) {
+  metadata::Command raise;
+  raise.mutable_raise_cluster_level()->set_to(3);  // iSCSI
+  ASSERT_TRUE(cluster_.Do(raise).ok());
+  const Json error = Error(Method::kPost, "iSCSIConfig", R"({"commands":[
+      {"createPortalGroup":{"name":"g"}},
+      {"createPortal":{"portalGroup":"g","controller":77,"ip":"10.0.0.1"}}]})");
+  EXPECT_EQ(error.value(Json::json_pointer("/remedies/0/steps/0/action"), ""), "start")
+      << error.dump();
+}
+
 TEST_F(JsonApiTest, AVolumeIsNoSnapshotAndASnapshotIsNoVolume) {
   Post("VolumeCreate", R"({"name":"v","size":1073741824,"template":"t"})");
   Post("VolumeSnapshot/v", R"({"name":"s"})");

@@ -9,6 +9,7 @@
 
 #include <cstdio>
 #include <cstdlib>
+#include <memory>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -55,10 +56,12 @@ struct ErrorDetails {
 class Error : public std::runtime_error {
  public:
   Error(ErrorCode code, const std::string& message, ErrorDetails details = {})
-      : std::runtime_error(message), code_(code), details_(std::move(details)) {}
+      : std::runtime_error(message),
+        code_(code),
+        details_(std::make_shared<ErrorDetails>(std::move(details))) {}
 
   ErrorCode code() const { return code_; }
-  const ErrorDetails& details() const { return details_; }
+  const ErrorDetails& details() const { return *details_; }
   int errno_value() const { return sp_errno(static_cast<int>(code_)); }
 
   // Throws this error. In a program built without exceptions, prints it and aborts.
@@ -73,7 +76,7 @@ class Error : public std::runtime_error {
 
  private:
   ErrorCode code_;
-  ErrorDetails details_;
+  std::shared_ptr<const ErrorDetails> details_;  // Copying an exception must not throw.
 };
 
 // A T or an Error.

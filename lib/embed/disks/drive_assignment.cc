@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/base/reasons.h"
 #include "lib/embed/disks/drive_verdict.h"
 #include "lib/env/posix/descriptor.h"
 #include "lib/env/posix/disk_file.h"
@@ -19,8 +20,10 @@ namespace storpool::embed {
 namespace {
 
 absl::Status Occupied(const std::string& path, const std::string& how) {
-  return absl::AlreadyExistsError(absl::StrCat(
-      "disk ", path, " ", how, "; choose another disk, or erase this one if its data can go"));
+  return About(
+      {kinds::kDrive, path},
+      absl::AlreadyExistsError(absl::StrCat(
+          "disk ", path, " ", how, "; choose another disk, or erase this one if its data can go")));
 }
 
 absl::StatusOr<AssignedDisk> Inspect(const HostDrive& drive, const ClusterUuid& cluster,

@@ -126,10 +126,12 @@ absl::Status IscsiDraft::CreatePortal(const IscsiCommand::Portal& portal) {
   const auto group = Group(portal.portal_group());
   if (!group.ok()) return group.status();
   if (!records_.clients.contains(portal.controller())) {
-    return remedy::Advise(ObjectDoesNotExist(absl::StrCat(
-                              "there is no client ", portal.controller(), " to be a controller")),
-                          remedy::AtClient(portal.controller(), remedy::Do::START,
-                                           "start storpool_client with that id"));
+    return remedy::Advise(
+        ObjectDoesNotExist(
+            {kinds::kClient, portal.controller()},
+            absl::StrCat("there is no client ", portal.controller(), " to be a controller")),
+        remedy::AtClient(portal.controller(), remedy::Do::START,
+                         "start storpool_client with that id"));
   }
   if (model::IsLeasedClientId(portal.controller())) {
     return InvalidParam("a controller needs a configured client id, not a leased one");
