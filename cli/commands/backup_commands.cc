@@ -83,6 +83,33 @@ absl::StatusOr<Output> OutputOfJob(const absl::StatusOr<BackupJobAnswer>& answer
   return output;
 }
 
+// Gives the bridge time to mark a `site sendBack`, and passes the warning on if it has not.
+absl::StatusOr<Output> WarnIfUnmarked(Session& session, uint64_t job, std::string warning,
+                                      absl::StatusOr<Output> output) {
+  constexpr int kSecondsToMark = 10;  // It first ends the turn of another job.
+  for (int second = 0; !warning.empty(); ++second) {
+    const absl::StatusOr<BackupStatusAnswer> status = session.admin.Call(BackupStatusRequest());
+    if (!status.ok()) break;
+    warning.clear();
+    for (const BackupLocation& location : status->locations()) {
+      if (warning.empty()) warning = backup::UnmarkedWarning(location, job);
+    }
+    if (warning.empty() || !status->bridge_runs() || second == kSecondsToMark) break;
+    session.world.sleep(1);
+  }
+  if (warning.empty()) return output;
+  session.world.err << "warning: " << warning << "; 'explain' shows this until it knows\n";
+  if (output.ok()) output->data["warning"] = warning;
+  return output;
+}
+
+absl::StatusOr<Output> FollowJob(Session& session, const absl::StatusOr<BackupJobAnswer>& answer,
+                                 bool waits) {
+  if (!answer.ok()) return answer.status();
+  return WarnIfUnmarked(session, answer->job().id(), answer->warning(),
+                        OutputOfJob(waits ? AwaitBackupJob(session, *answer) : answer));
+}
+
 template <JobKind::Kind kKind>
 absl::StatusOr<Output> RunSimpleJob(Session& session, const Arguments& arguments) {
   BackupJobCreateRequest request = JobRequestOf(kKind, arguments);
@@ -124,14 +151,15 @@ absl::StatusOr<Output> ChangeBackupJob(Session& session, const Arguments& argume
   BackupJobChangeRequest request;
   request.set_id(arguments.Number("JOB"));
   request.set_what(kWhat);
-  return ChangeOutput(session.admin.Call(request));
+  const absl::StatusOr<BackupChangeAnswer> answer = session.admin.Call(request);
+  if (!answer.ok()) return answer.status();
+  return WarnIfUnmarked(session, request.id(), answer->warning(), ChangeOutput(answer));
 }
 
 absl::StatusOr<Output> WaitForBackupJob(Session& session, const Arguments& arguments) {
   BackupJobInfoRequest request;
   request.set_id(arguments.Number("JOB"));
-  const absl::StatusOr<BackupJobAnswer> answer = session.admin.Call(request);
-  return OutputOfJob(answer.ok() ? AwaitBackupJob(session, *answer) : answer);
+  return FollowJob(session, session.admin.Call(request), /*waits=*/true);
 }
 
 absl::StatusOr<Output> ListBackups(Session& session, const Arguments& arguments) {
@@ -328,8 +356,7 @@ absl::StatusOr<Output> RunBackupJob(Session& session, const BackupJobCreateReque
     SP_RETURN_IF_ERROR(status.ok() ? backup::CheckBridgeKnows(request, status->bridge())
                                    : status.status());
   }
-  const absl::StatusOr<BackupJobAnswer> answer = session.admin.Call(request);
-  return OutputOfJob(answer.ok() && waits ? AwaitBackupJob(session, *answer) : answer);
+  return FollowJob(session, session.admin.Call(request), waits);
 }
 
 absl::StatusOr<Output> ChangeOutput(const absl::StatusOr<BackupChangeAnswer>& answer) {

@@ -63,6 +63,13 @@ void AddLocation(const BackupLocation& location, const std::vector<BackupNewest>
             "cluster uses it; then resume it",
             {"storpoolctl schedule list", {"storpoolctl location $0 resume", location.name()}});
   }
+  if (!location.unmarked().empty()) {
+    findings.Add(Finding::WARNING, "backup-unmarked", subject, backup::UnmarkedWarning(location, 0))
+        .Because("no bridge has written its mark to " + subject + " yet")
+        .Until("the mark is written, normally within seconds")
+        .Remedy("make sure that a bridge runs and can write there; do not fail back until then",
+                {Do::BY_HAND, {"storpoolctl location $0 refresh", location.name()}});
+  }
   uint64_t damaged = 0;
   for (const BackupNewest& one : newest) {
     if (one.location() == location.key()) damaged += one.damaged();

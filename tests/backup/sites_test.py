@@ -65,6 +65,16 @@ class SitesTest(unittest.TestCase):
         self.assertTrue(first.read("db1") == second.read("db1"))
         self.assertTrue(first.read(kept) == stale)
 
+        self.assertNotIn("warning", second.ctl_json("site", "sendBack", "offsite", "db1", "noWait"))
+        second.bridge.kill()
+        unseen = second.ctl_json("site", "sendBack", "offsite", "db1", "noWait")
+        self.assertIn("would apply older changes", unseen["warning"])
+        cancelled = second.ctl_json("backup", "job", str(unseen["job"]["id"]), "cancel")
+        self.assertIn("would apply older changes", cancelled["warning"])
+        self.assertIn("backup-unmarked", second.finding_kinds())
+        second.bridge.start()
+        second.wait("it is marked", lambda: "backup-unmarked" not in second.finding_kinds())
+
     def test_the_package_storpool_backs_up_and_restores(self):
         install_packages()
         from storpool import spapi

@@ -89,6 +89,8 @@ void BackupRun::OnPut(Member& member, const std::string& name, const std::string
     }
   }
   if (name.starts_with("hold/") || name.starts_with("damaged-")) return;
+  // It can only make a failback fail.
+  if (name.starts_with("send/") && name.find("-stopped") != std::string::npos) return;
   // A write that lands late was sent before.
   if (member.is_in_step && member.is_unconfirmed) {
     Violate(absl::StrCat("restored metadata writes ", name, " before it is confirmed"));

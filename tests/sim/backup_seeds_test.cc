@@ -66,8 +66,9 @@ INSTANTIATE_TEST_SUITE_P(
         PlantedBug{"damage_deletes", BackupBug::kForgetsDamagedBackups, "which retention keeps", 7},
         PlantedBug{"holds_ignored", BackupBug::kIgnoresHolds, "which is needed", 2},
         PlantedBug{"restore_ignored", BackupBug::kIgnoresRestores, "before it is confirmed", 3},
-        PlantedBug{"copy_ignored", BackupBug::kIgnoresOtherWriters, "two copies of the cluster", 7},
-        PlantedBug{"order_by_time", BackupBug::kOrdersByTime, "but the newest good backup is", 19}),
+        PlantedBug{"copy_ignored", BackupBug::kIgnoresOtherWriters, "two copies of the cluster",
+                   24},
+        PlantedBug{"order_by_time", BackupBug::kOrdersByTime, "but the newest good backup is", 30}),
     [](const auto& param) { return param.param.name; });
 
 }  // namespace

@@ -158,6 +158,10 @@ TEST_F(BackupWaitsTest, JobsBehindAnUploadThatKeepsFailingSayWhyAndEnd) {
   target_.SetFull(false);
   Change(site_, upload, "RETRY");
   EXPECT_EQ(Await(site_, later, kStalled).state(), BackupJob::DONE);
+  Change(site_, deletion, "CANCEL");
+  Do<VolumeDeleteRequest>(site_, "name: 'back'");
+  EXPECT_EQ(Await(site_, Restore(site_, upload, 1), kStalled).state(), BackupJob::DONE);
+  EXPECT_THAT(site_.FindingKinds(), testing::Not(testing::Contains("backup-failed")));
 }
 
 TEST_F(BackupWaitsTest, AnUploadStopsRetryingOnceItsScheduleIsDeleted) {
@@ -257,7 +261,7 @@ TEST_F(BackupWaitsTest, AFailBackNeedsNoMemberOfItsGroupThatWasReleased) {
 TEST_F(BackupWaitsTest, AFailBackThatWasOvertakenChangesNothing) {
   BeginSecondSendBack();
   second_.Work();
-  const BackupJob early = Begin(site_, "kind: FAIL_BACK volumes: 'big'");
+  const BackupJob early = Begin(site_, "kind: FAIL_BACK volumes: 'big' force: true");
   for (const std::string& pack : target_.Names("pack/bbbbbbbb")) {
     target_.MakeUnreadable(pack, absl::StatusCode::kPermissionDenied);
   }

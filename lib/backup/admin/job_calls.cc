@@ -1,6 +1,7 @@
 // Creates, shows, changes and awaits jobs.
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
@@ -16,6 +17,7 @@ namespace storpool::backup {
 namespace {
 
 using JobSteps = StepsTo<BackupJobAnswer>;
+using Sends = std::vector<BackupLocation::Send>;
 
 // Long enough for a bridge to restart, or for another one to take over.
 constexpr uint32_t kSecondsWithoutBridge = 15;
@@ -58,11 +60,18 @@ absl::Status CheckJobRequest(const BackupJobCreateRequest& request) {
   }
 }
 
+std::string WarningAbout(const State& state, const BackupJob& job) {
+  const auto location = state.locations.find(job.location_key());
+  if (job.request().kind() != JobKind::SEND_BACK || location == state.locations.end()) return "";
+  return UnmarkedWarning(location->second, job.id());
+}
+
 void AnswerWithJob(const JobSteps& steps, const State& state, uint64_t id) {
   if (!state.jobs.contains(id)) return steps.fail(NoSuchJob(id));
   steps.Ask(ServiceListRequest(), [steps, state, id](const ServiceListAnswer& services) {
     BackupJobAnswer answer;
     *answer.mutable_job() = state.jobs.at(id);
+    answer.set_warning(WarningAbout(state, answer.job()));
     answer.set_bridge_runs(BridgeRuns(state, services));
     steps.answer(std::move(answer));
   });
@@ -78,16 +87,28 @@ bool IsRepetition(const BackupJob& job, const BackupJob& of) {
          of.items(0).backup() == job.items(0).backup();
 }
 
-void StoreJob(const JobSteps& steps, const BackupJob& job) {
+void AddUnmarked(const Sends& sends, uint64_t job, BackupLocation& location) {
+  auto& unmarked = *location.mutable_unmarked();
+  for (const BackupLocation::Send& send : sends) {
+    const auto old =
+        std::ranges::find(unmarked, send.volume_id(), &BackupLocation::Send::volume_id);
+    BackupLocation::Send& last = old == unmarked.end() ? *unmarked.Add() : *old;
+    if (NumberOfGlobalId(send.backup()) >= NumberOfGlobalId(last.backup())) last = send;
+    last.set_job(job);
+  }
+}
+
+void StoreJob(const JobSteps& steps, const BackupJob& job, const Sends& sends = {}) {
   const auto id = std::make_shared<uint64_t>();
   const std::string request = steps.caller.request_id();
-  const auto add = [job, id, request](State& state) {
+  const auto add = [job, sends, id, request](State& state) {
     if (!state.locations.contains(job.location_key())) {
       return metadata::ObjectDoesNotExist("the location was removed meanwhile");
     }
     const auto same = std::ranges::find_if(
         state.jobs, [&](const auto& known) { return IsRepetition(job, known.second); });
     *id = same == state.jobs.end() ? AddJob(state, job).id() : same->first;
+    AddUnmarked(sends, *id, state.locations.at(job.location_key()));
     if (!request.empty()) state.requests[request].set_job(*id);
     return absl::OkStatus();
   };
@@ -123,6 +144,24 @@ void StoreFailBack(const JobSteps& steps, const BackupJob& job) {
   });
 }
 
+// What the marks need is stored apart from the job and the volumes, which may be gone by then.
+void StoreSendBack(const JobSteps& steps, const BackupJob& job, const Sends& sends) {
+  if (std::ssize(sends) == job.items_size()) return StoreJob(steps, job, sends);
+  const BackupJob::Item& item = job.items(static_cast<int>(sends.size()));
+  VolumeInfoRequest request;
+  request.set_name(item.volume());
+  steps.Try(request, [steps, job, item,
+                      sends = sends](const absl::StatusOr<VolumeInfoAnswer>& info) mutable {
+    if (!info.ok()) return steps.fail(info.status());
+    BackupLocation::Send& send = sends.emplace_back();
+    send.set_volume(item.volume());
+    send.set_volume_id(item.volume_id());
+    send.set_backup(item.backup());
+    send.set_origin_series(SeriesOfTag(TagValue(info->volume().tags(), kCopySeriesTag)));
+    StoreSendBack(steps, job, sends);
+  });
+}
+
 void PrepareJob(const JobSteps& steps, BackupJob job, uint32_t branch) {
   const BackupJobCreateRequest& request = job.request();
   if (request.kind() == JobKind::BACKUP && !request.snapshot().empty()) {
@@ -136,6 +175,7 @@ void PrepareJob(const JobSteps& steps, BackupJob job, uint32_t branch) {
   steps.Ask(SnapshotsFor(request, job.location_key()),
             [steps, job, branch](const SnapshotCreateAnswer& snapshots) mutable {
               AddItems(snapshots, branch, job);
+              if (job.request().kind() == JobKind::SEND_BACK) return StoreSendBack(steps, job, {});
               StoreJob(steps, job);
             });
 }
@@ -216,8 +256,18 @@ void Call(api::Commands& commands, const BackupJobInfoRequest& request,
 void Call(api::Commands& commands, const BackupJobChangeRequest& request,
           api::Done<BackupChangeAnswer> done) {
   const auto steps = Begin(commands, std::move(done));
-  steps.ChangeState([request](State& state) { return ChangeJob(request, state); },
-                    [steps](const State&) { steps.answer({}); });
+  steps.ReadState([steps, request](const State& before) {
+    // A resent cancellation finds no job.
+    const auto job = before.jobs.find(request.id());
+    BackupChangeAnswer answer;
+    if (job != before.jobs.end()) answer.set_warning(WarningAbout(before, job->second));
+    for (const auto& [key, location] : before.locations) {
+      if (job != before.jobs.end() || !answer.warning().empty()) break;
+      answer.set_warning(UnmarkedWarning(location, request.id()));
+    }
+    steps.ChangeState([request](State& state) { return ChangeJob(request, state); },
+                      [steps, answer](const State&) { steps.answer(answer); });
+  });
 }
 
 metadata::Caller CallerFor(const google::protobuf::Message& request,

@@ -98,9 +98,13 @@ absl::StatusOr<bool> Bridge::Step() {
   SP_RETURN_IF_ERROR(FollowState());
   if (!cluster_.leads()) return false;
   for (auto& [key, location] : locations_) {
-    if (!location.is_due()) continue;
-    const absl::Status status = location.Refresh();  // It reports its own errors.
-    if (absl::IsCancelled(status)) return status;
+    if (location.is_due()) {
+      const absl::Status status = location.Refresh();  // It reports its own errors.
+      if (absl::IsCancelled(status)) return status;
+    }
+    const absl::Status marked = location.MarkNewSends();
+    if (absl::IsCancelled(marked)) return marked;
+    LogProblem(marked);
   }
   const Instant now = cluster_.host().clock().Now();
   if (std::string signature = UpkeepSignature();
@@ -150,7 +154,8 @@ std::string Bridge::UpkeepSignature() const {
   for (const auto& [key, location] : locations_) {
     const BackupLocation& record = location.record();
     absl::StrAppend(&signature, key, location.is_readable(), record.follow(), record.paused(),
-                    record.adopts_numbers(), " ", location.holds().size());
+                    record.adopts_numbers(), " ", location.holds().size(), " ",
+                    location.send_marks().size());
     for (const auto& [name, series] : location.series()) {
       const auto& backups = series.index.backups();
       absl::StrAppend(&signature, " ", backups.size());

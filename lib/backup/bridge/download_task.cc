@@ -104,7 +104,11 @@ class DownloadTask final : public Task {
     if (slice.job.items().empty() && !Follows(slice)) {
       const bool restores = slice.job.request().kind() == JobKind::RESTORE;
       SP_RETURN_IF_ERROR(restores ? ResolveRestore(slice) : ResolveFailBack(slice));
+    } else if (FailsBack(slice) && !has_run_ && slice.HasItem()) {
+      SP_ASSIGN_OR_RETURN(const bool is_confirmed, ConfirmFailBack(slice));
+      if (!is_confirmed) return false;
     }
+    has_run_ = true;
     if (!slice.HasItem()) return FailsBack(slice) ? ApplyFailBack(slice) : true;
     if (download_ == nullptr) {
       SP_ASSIGN_OR_RETURN(const bool is_needed, Begin(slice));
@@ -268,6 +272,7 @@ class DownloadTask final : public Task {
     return slice.cluster.Call(create).status();
   }
 
+  bool has_run_ = false;
   std::shared_ptr<Repository> repository_;
   BackupInfo info_;
   Volume work_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -10,7 +11,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "lib/backup/bridge/copies.h"
-#include "lib/backup/bridge/work_volume.h"
 #include "lib/backup/state/jobs.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
@@ -40,19 +40,6 @@ Applied AppliedTo(const Volume& volume) {
   return applied;
 }
 
-bool HasFailedBackTo(const Volume& volume, const BackupInfo& changes) {
-  const Applied applied = AppliedTo(volume);
-  return applied.origin_series == changes.origin_series() && AgeOf(changes) <= applied.age;
-}
-
-absl::Status CheckUnused(Cluster& cluster, const Volume& volume, const BackupJob::Target& target) {
-  SP_RETURN_IF_ERROR(cluster.CheckDetached(volume));
-  if (volume.next_generation() == target.next_generation()) return absl::OkStatus();
-  return absl::AbortedError(absl::StrCat("volume ", volume.name(),
-                                         " may have been written since this job was created; to "
-                                         "fail back all the same, run 'site failBack' again"));
-}
-
 struct FailBackStep {
   std::string name;
   Volume volume;  // empty: it is created
@@ -65,14 +52,7 @@ class FailBackPlan {
   explicit FailBackPlan(const Slice& slice) : slice_(slice), request_(slice.job.request()) {}
 
   absl::Status Make() {
-    SP_RETURN_IF_ERROR(slice_.location.Refresh());
-    SP_ASSIGN_OR_RETURN(snapshots_, slice_.cluster.Snapshots());
-    SP_ASSIGN_OR_RETURN(volumes_, slice_.cluster.Volumes());
-    for (const auto& [name, series] : slice_.location.series()) {
-      for (const BackupInfo& info : series.index.backups()) {
-        if (IsSentBack(info) && !info.unfinished()) groups_.Add(info);
-      }
-    }
+    SP_RETURN_IF_ERROR(Load());
     absl::Status waiting;  // It does not wait for one volume if another cannot succeed.
     for (int i = 0; i < request_.volumes_size(); ++i) {
       FailBackStep step = {request_.volumes(i), {}, {}, i};
@@ -99,10 +79,53 @@ class FailBackPlan {
     return absl::OkStatus();
   }
 
+  // Instead of Make: finds what speaks against the job's items by now.
+  absl::Status Review() {
+    SP_RETURN_IF_ERROR(Load());
+    const BackupJob& job = slice_.job;
+    for (const BackupJob::Item& item : job.items()) {
+      const BackupInfo* changes = slice_.location.Find(item.series(), item.backup());
+      if (changes == nullptr) {
+        doubts.push_back("backup " + item.backup() + " was deleted");
+        continue;
+      }
+      FailBackStep step = {item.volume(), {}, *changes};
+      const auto volume = std::ranges::find(volumes_, item.volume_id(), &Volume::id);
+      if (volume != volumes_.end()) step.volume = *volume;
+      for (int i = 0; i < std::min(job.targets_size(), request_.volumes_size()); ++i) {
+        if (ByGlobalId(job.targets(i).global_id()) == item.volume())
+          step.name = request_.volumes(i);
+      }
+      if (FindLater(step).has_value()) doubts.push_back(PassedOver(step));
+      AddDoubts(step);
+    }
+    return absl::OkStatus();
+  }
+
   std::vector<FailBackStep> steps;
   std::vector<std::string> doubts, notes;
 
  private:
+  // A `site sendBack`, as far as the repository knows of it. Of one upload the last state counts.
+  struct Send {
+    enum State { kUploading, kStopped, kRunning, kComplete };
+    uint64_t order = 0;
+    State state = kUploading;
+    std::string series;
+  };
+
+  absl::Status Load() {
+    SP_RETURN_IF_ERROR(slice_.location.Refresh());
+    SP_ASSIGN_OR_RETURN(snapshots_, slice_.cluster.Snapshots());
+    SP_ASSIGN_OR_RETURN(volumes_, slice_.cluster.Volumes());
+    for (const auto& [name, series] : slice_.location.series()) {
+      for (const BackupInfo& info : series.index.backups()) {
+        if (IsSentBack(info) && !info.unfinished()) groups_.Add(info);
+      }
+    }
+    return absl::OkStatus();
+  }
+
   absl::StatusOr<Volume> FindTarget(int index) const {
     BackupJob& job = slice_.job;
     // Metadata records the targets, except for a plan and in release 8d6c3c7.
@@ -132,15 +155,20 @@ class FailBackPlan {
             std::ranges::count(volumes_, NumberOfSeries(origin), &Volume::id) == 0);
   }
 
+  // Whether the series has complete changes of this order, or later ones.
+  bool HasArrived(const std::string& name, uint64_t order) const {
+    const auto series = slice_.location.series().find(name);
+    return series != slice_.location.series().end() &&
+           std::ranges::any_of(series->second.index.backups(), [&](const BackupInfo& one) {
+             return !one.unfinished() && one.order() >= order;
+           });
+  }
+
   // With all of its group. A member that was sent back again later may have been replaced.
   bool IsComplete(const BackupInfo& changes) const {
     const auto has_arrived = [&](uint64_t volume) {
-      const AllSeries& all = slice_.location.series();
-      const auto series = all.find(SeriesOf(ClusterOf(changes.series()), volume, true));
-      return series != all.end() &&
-             std::ranges::any_of(series->second.index.backups(), [&](const BackupInfo& one) {
-               return !one.unfinished() && one.order() >= NumberOfGlobalId(changes.group());
-             });
+      return HasArrived(SeriesOf(ClusterOf(changes.series()), volume, true),
+                        NumberOfGlobalId(changes.group()));
     };
     if (changes.unfinished()) return false;
     if (changes.group_volumes().empty()) return groups_.IsWhole(changes);
@@ -190,43 +218,96 @@ class FailBackPlan {
           newest->series().substr(0, 8), "' or 'cluster ", rival->series().substr(0, 8), "'"));
     }
     step.changes = *newest;
-    const absl::Status is_last = CheckIsLast(step);
-    if (is_last.ok() || !request_.force()) return is_last;
-    doubts.push_back("a later 'site sendBack' of volume " + step.name + " is incomplete");
+    const std::optional<Send> later = FindLater(step);
+    if (!later.has_value()) return absl::OkStatus();
+    if (!request_.force()) return WhyNotLatest(step, *later);
+    doubts.push_back(PassedOver(step));
     return absl::OkStatus();
   }
 
-  // Whether the changes are complete, and no later `site sendBack` of their volume was given.
-  absl::Status CheckIsLast(const FailBackStep& step) const {
+  // Whether a volume that has failed over from this series stands for the volume of the step.
+  bool IsOriginOf(const FailBackStep& step, const std::string& origin) const {
+    BackupInfo other;
+    other.set_origin_series(origin);
+    if (origin.empty()) return false;
+    if (origin == step.changes.origin_series() || IsOfThisVolume(other, step.volume)) return true;
+    const auto series = slice_.location.series().find(origin);
+    if (series == slice_.location.series().end() || series->second.index.backups().empty())
+      return false;
+    other.set_volume(series->second.index.backups().rbegin()->volume());
+    return !IsOfThisVolume(step.changes, step.volume) && IsOfFormerVolume(other, step.name);
+  }
+
+  // The step's changes are the latest of its volume, and complete, unless this finds a `site
+  // sendBack` in any series. Between two clusters, only a later failover says which is later.
+  std::optional<Send> FindLater(const FailBackStep& step) const {
     const BackupInfo& changes = step.changes;
-    const std::string subject = "what was sent back of volume " + step.name;
-    const std::string remedy =
-        "run 'site sendBack' there again, or add 'force' to use the last complete changes";
-    const SendMark* mark = FindSendMark(slice_.location.send_marks(), changes.series());
-    const bool is_marked =
-        mark != nullptr &&
-        (mark->order > changes.order() || (mark->order == changes.order() && changes.unfinished()));
-    if (is_marked && !mark->is_running) {
-      return absl::AbortedError(absl::StrCat(
-          subject, " is incomplete: its upload was cancelled or has failed at cluster ",
-          changes.series().substr(0, 8), "; ", remedy));
+    const auto is_same_cluster = [&](const std::string& series) {
+      return ClusterOf(series) == ClusterOf(changes.series());
+    };
+    const auto counts = [&](const std::string& series, const std::string& origin) {
+      return !slice_.location.IsOwn(series) && series.starts_with(request_.cluster()) &&
+             (series == changes.series() || IsOriginOf(step, origin));
+    };
+    std::optional<Send> last;
+    const auto add = [&](const Send& send) {
+      const bool is_earlier =
+          send.order < changes.order() || (send.order == changes.order() && !changes.unfinished());
+      if (is_earlier && is_same_cluster(send.series)) return;
+      if (!last || std::pair(send.order, send.state) > std::pair(last->order, last->state))
+        last = send;
+    };
+    for (const auto& [name, series] : slice_.location.series()) {
+      for (const BackupInfo& info : series.index.backups()) {
+        if (!IsSentBack(info)) break;
+        // Release 0.2.0 sets no marks, but each member of a group lists all of them.
+        if (is_same_cluster(name) &&
+            std::ranges::count(info.group_volumes(), NumberOfSeries(changes.series())) > 0 &&
+            NumberOfGlobalId(info.group()) > changes.order()) {
+          add({NumberOfGlobalId(info.group()), Send::kUploading, changes.series()});
+        }
+        const bool is_of_earlier_failover = info.origin_series() == changes.origin_series() &&
+                                            AgeOf(info).first < AgeOf(changes).first;
+        if (!counts(name, info.origin_series())) continue;
+        if (is_of_earlier_failover && !is_same_cluster(name)) continue;
+        add({info.order(), info.unfinished() ? Send::kUploading : Send::kComplete, name});
+      }
     }
-    if (!is_marked && !changes.unfinished() && !IsInLaterGroup(changes)) return absl::OkStatus();
+    for (const SendMark& mark : slice_.location.send_marks()) {
+      if (!counts(mark.series, mark.origin) || HasArrived(mark.series, mark.order)) continue;
+      add({mark.order, mark.is_running ? Send::kRunning : Send::kStopped, mark.series});
+    }
+    return last;
+  }
+
+  absl::Status WhyNotLatest(const FailBackStep& step, const Send& later) const {
+    const std::string subject = "what was sent back of volume " + step.name;
+    const std::string cluster = later.series.substr(0, 8);
+    const std::string remedy =
+        ClusterOf(later.series) == ClusterOf(step.changes.series())
+            ? "run 'site sendBack' there again, or add 'force' to use the last complete changes"
+            : "add 'cluster " + step.changes.series().substr(0, 8) + "' to ignore that cluster";
+    if (later.state == Send::kComplete) {
+      return absl::AbortedError(absl::StrCat(subject, " last by cluster ", cluster,
+                                             " is of an earlier failover than backup ",
+                                             step.changes.id(), "; ", remedy));
+    }
+    if (later.state == Send::kStopped) {
+      return absl::AbortedError(absl::StrCat(
+          subject,
+          " is incomplete: its upload was cancelled, has failed or was deleted at cluster ",
+          cluster, "; ", remedy));
+    }
     BackupInfo all_uploads;  // It may be queued behind another.
-    all_uploads.set_series(changes.series());
+    all_uploads.set_series(later.series);
     return WhyIncomplete(slice_, all_uploads, subject, remedy);
   }
 
-  // Release 0.2.0 sets no marks, but each member of a group lists all of them.
-  bool IsInLaterGroup(const BackupInfo& changes) const {
-    const auto is_later = [&](const BackupInfo& info) {
-      return IsSentBack(info) && NumberOfGlobalId(info.group()) > changes.order() &&
-             std::ranges::count(info.group_volumes(), NumberOfSeries(changes.series())) > 0;
-    };
-    return std::ranges::any_of(slice_.location.series(), [&](const auto& series) {
-      return ClusterOf(series.first) == ClusterOf(changes.series()) &&
-             std::ranges::any_of(series.second.index.backups(), is_later);
-    });
+  std::string PassedOver(const FailBackStep& step) const {
+    const Send later = FindLater(step).value_or(Send());
+    return absl::StrCat("a later 'site sendBack' of volume ", step.name, " by cluster ",
+                        later.series.substr(0, 8), " is passed over; it is ",
+                        later.state == Send::kComplete ? "complete" : "incomplete");
   }
 
   absl::StatusOr<bool> WasApplied(const FailBackStep& step) const {
@@ -289,77 +370,16 @@ class FailBackPlan {
   Groups groups_;
 };
 
-// The volume of an item. Unless it was reverted already, nobody has used it since the job began.
-absl::StatusOr<VolumeInfoAnswer> FindUnused(const Slice& slice, int index) {
-  const BackupJob::Item& item = slice.job.items(index);
-  SP_ASSIGN_OR_RETURN(VolumeInfoAnswer stale, slice.cluster.Find(item.volume()));
-  if (stale.parent_global_id() == item.work().global_id()) return stale;
-  const std::string& id = stale.volume().global_id();
-  const auto target = std::ranges::find(slice.job.targets(), id, &BackupJob::Target::global_id);
-  SP_RETURN_IF_ERROR(target == slice.job.targets().end()
-                         ? slice.cluster.CheckDetached(stale.volume())
-                         : CheckUnused(slice.cluster, stale.volume(), *target));
-  return stale;
-}
-
-void AddFailedBackTag(const BackupInfo& changes, Tags& tags) {
-  SetTag(tags, kFailedBackTag,
-         absl::StrCat(SeriesAsTag(changes.origin_series()), ":", AgeOf(changes).first, ":",
-                      changes.order()));
-}
-
-// Returns where its former content is.
-absl::StatusOr<std::string> Revert(Cluster& cluster, const BackupJob::Item& item) {
-  SnapshotCreateRequest keep;
-  keep.add_volumes()->set_volume(item.volume());
-  SetTag(*keep.mutable_tags(), "before-failback", item.backup());
-  SP_ASSIGN_OR_RETURN(const SnapshotCreateAnswer kept, cluster.Call(keep));
-  VolumeRevertRequest revert;
-  revert.set_name(item.volume());
-  revert.set_to_snapshot(item.work().name());
-  revert.set_revert_size(true);
-  const absl::Status status = cluster.Call(revert).status();
-  if (status.ok()) return "snapshot " + kept.snapshots(0).snapshot();
-  // It must not wait for a detach, and then happen when nobody expects it.
-  return absl::IsFailedPrecondition(status) ? absl::AbortedError(status.message()) : status;
-}
-
-absl::Status Apply(const Slice& slice, int index, const BackupInfo& changes) {
-  const BackupJob::Item& item = slice.job.items(index);
-  const BackupJob::Work& work = item.work();
-  if (item.volume_id() == 0) {
-    VolumeUpdateRequest update = Publication(work.name(), item.volume());
-    AddSettings(changes, {}, update);
-    AddFailedBackTag(changes, *update.mutable_tags());
-    SP_RETURN_IF_ERROR(slice.cluster.Call(update).status());
-    AddResult(slice.job,
-              absl::StrCat("the new volume ", item.volume(), " holds ", slice.Describe(changes)));
-    return absl::OkStatus();
-  }
-  SP_ASSIGN_OR_RETURN(const VolumeInfoAnswer stale, FindUnused(slice, index));
-  std::string kept_in = "a snapshot with the tag before-failback";
-  if (stale.parent_global_id() != work.global_id()) {
-    SP_ASSIGN_OR_RETURN(kept_in, Revert(slice.cluster, item));
-  }
-  VolumeUpdateRequest record;
-  record.set_name(item.volume());
-  AddFailedBackTag(changes, *record.mutable_tags());
-  SP_RETURN_IF_ERROR(slice.cluster.Call(record).status());
-  VolumeUpdateRequest update =
-      Publication(work.name(), absl::StrCat("failback@", NumberOfGlobalId(work.global_id())));
-  update.set_snapshot(true);
-  SP_RETURN_IF_ERROR(slice.cluster.Call(update).status());
-  const std::string subject = "volume " + stale.volume().name();
-  AddResult(slice.job, absl::StrCat(subject, " holds ", slice.Describe(changes)));
-  AddResult(slice.job, absl::StrCat(subject, " has failed back; its former content is ", kept_in));
-  return absl::OkStatus();
-}
-
 class FailBackPlanTask final : public Task {
  public:
   absl::StatusOr<bool> Run(const Slice& slice) override {
     FailBackPlan plan(slice);
-    SP_RETURN_IF_ERROR(plan.Make());
+    const absl::Status made = plan.Make();
+    if (IsWaiting(made)) {
+      AddResult(slice.job, "would wait: a later 'site sendBack' is still being uploaded");
+      return true;
+    }
+    SP_RETURN_IF_ERROR(made);
     for (const std::string& doubt : plan.doubts) AddResult(slice.job, "needs force: " + doubt);
     for (const std::string& note : plan.notes) AddResult(slice.job, note);
     for (const FailBackStep& step : plan.steps) {
@@ -375,6 +395,25 @@ class FailBackPlanTask final : public Task {
 };
 
 }  // namespace
+
+bool HasFailedBackTo(const Volume& volume, const BackupInfo& changes) {
+  const Applied applied = AppliedTo(volume);
+  return applied.origin_series == changes.origin_series() && AgeOf(changes) <= applied.age;
+}
+
+absl::Status CheckUnused(Cluster& cluster, const Volume& volume, const BackupJob::Target& target) {
+  SP_RETURN_IF_ERROR(cluster.CheckDetached(volume));
+  if (volume.next_generation() == target.next_generation()) return absl::OkStatus();
+  return absl::AbortedError(absl::StrCat("volume ", volume.name(),
+                                         " may have been written since this job was created; to "
+                                         "fail back all the same, run 'site failBack' again"));
+}
+
+void AddFailedBackTag(const BackupInfo& changes, Tags& tags) {
+  SetTag(tags, kFailedBackTag,
+         absl::StrCat(SeriesAsTag(changes.origin_series()), ":", AgeOf(changes).first, ":",
+                      changes.order()));
+}
 
 absl::Status ResolveFailBack(const Slice& slice) {
   FailBackPlan plan(slice);
@@ -399,43 +438,24 @@ absl::Status ResolveFailBack(const Slice& slice) {
   return absl::OkStatus();
 }
 
-absl::StatusOr<bool> ApplyFailBack(const Slice& slice) {
+absl::StatusOr<bool> ConfirmFailBack(const Slice& slice) {
   BackupJob& job = slice.job;
-  SP_RETURN_IF_ERROR(slice.location.RefreshIfNeeded());
-  std::vector<std::pair<int, BackupInfo>> left;
-  for (int i = 0; i < job.items_size(); ++i) {
-    const BackupJob::Item& item = job.items(i);
-    const auto work = slice.cluster.Find(ByGlobalId(item.work().global_id()));
-    if (!work.ok() && !absl::IsNotFound(work.status())) return work.status();
-    const bool is_there = work.ok() && !work->volume().deleted();
-    if (is_there && !IsWorkVolume(work->volume())) continue;  // It was applied.
-    if (!is_there) {  // The upkeep has deleted it while the job had failed.
-      job.mutable_items(i)->clear_work();
-      job.set_item(i);
-      return false;
+  FailBackPlan plan(slice);
+  SP_RETURN_IF_ERROR(plan.Review());
+  if (plan.doubts.empty() || job.request().force()) {
+    for (const std::string& doubt : plan.doubts) {
+      const std::string line = "forced: " + doubt;
+      if (std::ranges::count(job.results(), line) == 0) AddResult(job, line);
     }
-    const BackupInfo* changes = slice.location.Find(item.series(), item.backup());
-    if (changes == nullptr) return absl::NotFoundError("backup " + item.backup() + " was deleted");
-    left.emplace_back(i, *changes);
-    if (item.volume_id() == 0) continue;
-    SP_ASSIGN_OR_RETURN(const VolumeInfoAnswer now, FindUnused(slice, i));
-    if (now.parent_global_id() == item.work().global_id()) continue;  // This job has reverted it.
-    // Another job may have overtaken this one, which must not undo that.
-    if (HasFailedBackTo(now.volume(), *changes) &&
-        TagValue(now.volume().tags(), kFailedBackTag) != item.failed_back()) {
-      return absl::AlreadyExistsError(absl::StrCat("volume ", now.volume().name(),
-                                                   " has failed back by another job meanwhile"));
-    }
+    return true;
   }
-  for (const auto& [index, changes] : left) {
-    const absl::Status status = Apply(slice, index, changes);
-    if (status.ok()) continue;
-    if (index == 0 || absl::IsCancelled(status)) return status;
-    return absl::Status(status.code(),
-                        absl::StrCat(status.message(), "; the volumes before ", changes.volume(),
-                                     " have failed back, and the same command does the rest"));
-  }
-  return true;
+  job.clear_items();
+  job.clear_item();
+  job.clear_work();
+  job.clear_offset_bytes();
+  job.clear_size_bytes();
+  job.clear_results();
+  return false;
 }
 
 std::unique_ptr<Task> MakeFailBackPlanTask() { return std::make_unique<FailBackPlanTask>(); }

@@ -183,12 +183,44 @@ absl::Status Location::DeleteHold(const Hold& hold) {
   return absl::OkStatus();
 }
 
-absl::Status Location::SetSendMarks(const SendMarks& wanted) {
-  for (const SendMark& mark : wanted) {
-    if (send_marks_.contains(mark)) continue;
-    SP_RETURN_IF_ERROR(repository_->store().Put(SendMarkName(mark), ""));
-    send_marks_.insert(mark);
+absl::Status Location::AddSendMark(const SendMark& mark) {
+  if (send_marks_.contains(mark)) return absl::OkStatus();
+  SP_RETURN_IF_ERROR(repository_->store().Put(SendMarkName(mark), ""));
+  send_marks_.insert(mark);
+  return absl::OkStatus();
+}
+
+uint64_t Location::OrderOfUpload(const std::string& id) const {
+  return NumberOfGlobalId(BackupIdOf(id, record().branch()));
+}
+
+absl::Status Location::MarkNewSends() {
+  if (record().unmarked().empty() || !is_readable()) return absl::OkStatus();
+  std::set<std::string> marked;
+  for (const BackupLocation::Send& send : record().unmarked()) {
+    const auto job = cluster_.state().jobs.find(send.job());
+    const bool is_running =
+        !record().paused() && job != cluster_.state().jobs.end() && IsActive(job->second);
+    const absl::Status status =
+        AddSendMark({SeriesOf(cluster_.uuid(), send.volume_id(), /*changes_only=*/true),
+                     OrderOfUpload(send.backup()), is_running, send.origin_series()});
+    if (!status.ok()) {
+      return {status.code(),
+              absl::StrCat("location ", record().name(),
+                           ": a 'site sendBack' cannot be marked: ", status.message())};
+    }
+    marked.insert(send.backup());
   }
+  return ChangeRecord([&](BackupLocation& record) {
+    auto& sends = *record.mutable_unmarked();
+    const auto is_marked = [&](const auto& send) { return marked.contains(send.backup()); };
+    sends.erase(std::remove_if(sends.begin(), sends.end(), is_marked), sends.end());
+    return absl::OkStatus();
+  });
+}
+
+absl::Status Location::SetSendMarks(const SendMarks& wanted) {
+  for (const SendMark& mark : wanted) SP_RETURN_IF_ERROR(AddSendMark(mark));
   for (const SendMark& mark : SendMarks(send_marks_)) {
     if (!IsOwn(mark.series) || wanted.contains(mark)) continue;
     SP_RETURN_IF_ERROR(repository_->store().Delete(SendMarkName(mark)));

@@ -69,6 +69,11 @@ class Location {
   absl::Status DeleteHold(const Hold& hold);
 
   const SendMarks& send_marks() const { return send_marks_; }
+  // Marks the record's `unmarked`, and then removes them from it. It does so while the location is
+  // paused, too: even the mark of a copy of the cluster only makes a failback wait or fail.
+  absl::Status MarkNewSends();
+  // The order of this backup once it is uploaded.
+  uint64_t OrderOfUpload(const std::string& id) const;
   // Replaces those of this cluster.
   absl::Status SetSendMarks(const SendMarks& wanted);
 
@@ -101,6 +106,7 @@ class Location {
   absl::Status Open(const LocationSettings& settings);
   absl::Status Read(bool thorough);
   absl::Status ReadHolds(const std::string& series);
+  absl::Status AddSendMark(const SendMark& mark);
   void WatchUploads();
   uint32_t CountDamaged() const;
   void Report(BackupLocation& record) const;

@@ -77,30 +77,51 @@ absl::Status KeepHolds(const Cluster& cluster, Location& location, const Invento
 }
 
 absl::Status KeepSendMarks(const Cluster& cluster, Location& location, const Inventory& inventory) {
-  SendMarks begun, wanted;
+  std::map<std::string, std::string> origins;  // by series
+  std::set<std::string> with_volume;
+  for (const Volume& volume : inventory.volumes) {
+    const std::string series = SeriesOf(cluster.uuid(), volume.id(), /*changes_only=*/true);
+    with_volume.insert(series);
+    origins[series] = SeriesOfTag(TagValue(volume.tags(), kCopySeriesTag));
+  }
+  SendMarks begun, uploads, complete, wanted;
   for (const SendMark& mark : location.send_marks()) {
-    if (location.IsOwn(mark.series)) begun.insert({mark.series, mark.order, /*is_running=*/false});
+    if (!location.IsOwn(mark.series)) continue;
+    begun.insert({mark.series, mark.order, /*is_running=*/false});
+    if (!mark.origin.empty()) origins[mark.series] = mark.origin;
   }
   for (const auto& [id, job] : cluster.state().jobs) {
     if (job.request().kind() != JobKind::SEND_BACK || job.state() == BackupJob::DONE) continue;
     if (job.location_key() != location.key()) continue;
     for (const BackupJob::Item& item : job.items()) {
-      begun.insert({SeriesOf(cluster.uuid(), item.volume_id(), /*changes_only=*/true),
-                    NumberOfGlobalId(item.backup()), IsActive(job)});
+      const SendMark mark = {
+          SeriesOf(cluster.uuid(), item.volume_id(), /*changes_only=*/true),
+          IsActive(job) ? location.OrderOfUpload(item.backup()) : NumberOfGlobalId(item.backup()),
+          IsActive(job)};
+      begun.insert(mark);
+      uploads.insert(mark);
+    }
+  }
+  for (const auto& [name, series] : location.series()) {
+    for (const BackupInfo& info : series.index.backups()) {
+      if (!location.IsOwn(name) || !IsSentBack(info)) break;
+      origins[name] = info.origin_series();
+      uploads.insert({name, info.order()});
+      if (!info.unfinished()) complete.insert({name, info.order()});
     }
   }
   for (const SendMark& mark : begun) {
     if (&mark != FindSendMark(begun, mark.series)) continue;
-    uint64_t complete = 0;  // the order of the newest complete changes
-    if (const auto it = location.series().find(mark.series); it != location.series().end()) {
-      for (const BackupInfo& info : it->second.index.backups()) {
-        if (!info.unfinished()) complete = std::max(complete, info.order());
-      }
+    const SendMark* newest = FindSendMark(complete, mark.series);
+    if (newest != nullptr && newest->order > mark.order) continue;
+    const std::string origin = origins[mark.series];
+    const bool is_missing = newest == nullptr || newest->order < mark.order;
+    const bool has_older = std::ranges::any_of(uploads, [&](const SendMark& upload) {
+      return upload.order < mark.order && origins[upload.series] == origin;
+    });
+    if (has_older || (is_missing && with_volume.contains(mark.series))) {
+      wanted.insert({mark.series, mark.order, mark.is_running, origin});
     }
-    const bool is_released =
-        complete == 0 &&
-        std::ranges::count(inventory.volumes, NumberOfSeries(mark.series), &Volume::id) == 0;
-    if (complete < mark.order && !is_released) wanted.insert(mark);
   }
   return location.SetSendMarks(wanted);
 }

@@ -26,7 +26,8 @@ absl::Status DeleteUnneeded(Cluster& cluster, const Locations& locations,
                             const Inventory& inventory);
 // Holds the backups of other clusters that this one needs, and no others.
 absl::Status KeepHolds(const Cluster& cluster, Location& location, const Inventory& inventory);
-// Marks each volume whose last `site sendBack` is incomplete, until a later one is complete.
+// Keeps the mark of each volume's last `site sendBack` up to date. It stays while the volume lacks
+// that upload, or while older changes of the same origin exist or may still arrive.
 absl::Status KeepSendMarks(const Cluster& cluster, Location& location, const Inventory& inventory);
 // Drops cancelled uploads. On a full target, where no upload ends, it also applies retention.
 absl::Status TidyRepository(const Cluster& cluster, Location& location, const Inventory& inventory);

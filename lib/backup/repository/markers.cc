@@ -1,5 +1,6 @@
 #include "lib/backup/repository/markers.h"
 
+#include <algorithm>
 #include <iterator>
 #include <optional>
 
@@ -56,8 +57,10 @@ const Hold* FindHold(const Holds& holds, const std::string& series, uint64_t num
 }
 
 std::string SendMarkName(const SendMark& mark) {
-  return ObjectName(kSendMarks, mark.series, mark.order) +
-         (mark.is_running ? "-running" : "-stopped");
+  std::string origin = IsSeries(mark.origin) ? "-" + mark.origin : "";
+  std::ranges::replace(origin, '/', '-');
+  return absl::StrCat(ObjectName(kSendMarks, mark.series, mark.order),
+                      mark.is_running ? "-running" : "-stopped", origin);
 }
 
 absl::StatusOr<SendMarks> ListSendMarks(ObjectStore& store) {
@@ -65,8 +68,15 @@ absl::StatusOr<SendMarks> ListSendMarks(ObjectStore& store) {
   SP_RETURN_IF_ERROR(store.List(kSendMarks, [&](const std::string& name, uint64_t) {
     const std::optional<ParsedName> parsed = ParseName(name);
     if (!parsed.has_value()) return;
-    const SendMark mark = {parsed->series, parsed->run.number, name.ends_with("-running")};
-    if (name == SendMarkName(mark)) marks.insert(mark);
+    for (const bool is_running : {false, true}) {
+      SendMark mark = {parsed->series, parsed->run.number, is_running};
+      const std::string prefix = SendMarkName(mark) + "-";
+      if (name.starts_with(prefix)) mark.origin = name.substr(prefix.size());
+      if (const size_t last = mark.origin.rfind('-'); last != std::string::npos) {
+        mark.origin[last] = '/';
+      }
+      if (name == SendMarkName(mark)) marks.insert(mark);
+    }
   }));
   return marks;
 }

@@ -35,11 +35,12 @@ absl::StatusOr<Holds> ListHolds(ObjectStore& store, const std::string& series);
 // One of those on this backup, or nullptr.
 const Hold* FindHold(const Holds& holds, const std::string& series, uint64_t number);
 
-// A `site sendBack` was given and is not complete, so the changes before it are outdated.
+// A `site sendBack` was given, so the changes before it are outdated.
 struct SendMark {
   std::string series;
   uint64_t order = 0;       // of the backup that it makes
-  bool is_running = false;  // or queued; else it was cancelled or has failed
+  bool is_running = false;  // or queued; else it has ended, in whatever way
+  std::string origin = {};  // the series that its volume has failed over from; empty: unknown
   auto operator<=>(const SendMark&) const = default;
 };
 using SendMarks = std::set<SendMark>;

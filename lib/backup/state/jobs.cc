@@ -98,7 +98,20 @@ BackupJob& AddJob(State& state, BackupJob job) {
   return state.jobs[state.last_job] = std::move(job);
 }
 
+std::string UnmarkedWarning(const BackupLocation& location, uint64_t job) {
+  for (const BackupLocation::Send& send : location.unmarked()) {
+    if (send.job() < job) continue;
+    return absl::StrCat("the first site does not know yet of the last 'site sendBack' of volume ",
+                        send.volume(), ", and 'site failBack' would apply older changes");
+  }
+  return "";
+}
+
 void ForgetSuperseded(const BackupJob& newer, State& state) {
+  const auto is_repeated = [&](BackupJobCreateRequest old) {
+    old.set_force(newer.request().force());
+    return old.SerializeAsString() == newer.request().SerializeAsString();
+  };
   const auto is_covered = [&](const BackupJob::Item& old) {
     return std::ranges::any_of(newer.items(), [&](const BackupJob::Item& item) {
       return item.volume_id() == old.volume_id() &&
@@ -107,9 +120,11 @@ void ForgetSuperseded(const BackupJob& newer, State& state) {
   };
   std::erase_if(state.jobs, [&](const auto& entry) {
     const BackupJob& old = entry.second;
-    return old.state() == BackupJob::FAILED && IsUpload(old) &&
-           old.request().kind() == newer.request().kind() &&
-           old.location_key() == newer.location_key() &&
+    if (old.state() != BackupJob::FAILED || old.location_key() != newer.location_key())
+      return false;
+    if (!IsUpload(old))
+      return NeedsAttention(old) && !IsAutomatic(old) && is_repeated(old.request());
+    return old.request().kind() == newer.request().kind() &&
            std::ranges::all_of(old.items(), is_covered);
   });
 }

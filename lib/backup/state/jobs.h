@@ -35,7 +35,10 @@ absl::Status CheckBridgeKnows(const BackupJobCreateRequest& request, const Backu
 // Gives it an id, and forgets the oldest finished jobs.
 BackupJob& AddJob(State& state, BackupJob job);
 
-// Forgets the failed uploads that `newer` takes the place of.
+// Empty unless the SEND_BACK with this job id, or a later one, is not marked at the location yet.
+std::string UnmarkedWarning(const BackupLocation& location, uint64_t job);
+
+// Forgets the failed uploads that `newer` takes the place of, and given-up jobs that it repeats.
 void ForgetSuperseded(const BackupJob& newer, State& state);
 
 // Takes the snapshots that a job of this kind uploads.
