@@ -30,7 +30,7 @@ ChunkStoreImpl::ChunkStoreImpl(const Options& options, const Superblock& superbl
                  [this](LineageId lineage) {
                    if (events_ != nullptr) events_->OnLine(lineage);
                  }),
-      inspector_(core_, checkpointer_),
+      inspector_(core_, checkpointer_, [this](LineageId lineage) { NoteCopyDamage(lineage); }),
       summarizer_(core_),
       counting_(core_.cache),
       idle_timer_(core_.reactor, [this] { OnIdle(); }),

@@ -17,6 +17,7 @@
 #include "lib/chunkstore/checkpointer.h"
 #include "lib/chunkstore/chunk_store.h"
 #include "lib/chunkstore/cleaner.h"
+#include "lib/chunkstore/copy_layout.h"
 #include "lib/chunkstore/digester.h"
 #include "lib/chunkstore/hand_over.h"
 #include "lib/chunkstore/index_lookups.h"
@@ -144,6 +145,8 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   // Chains that lost records (damage.cc).
   void LoadDamage();
   uint64_t AppendDamage();
+  void NoteCopyDamageOfRecovery();
+  void NoteCopyDamage(LineageId lineage);
   // A disk that was rolled back (missed_removals.cc).
   void NoteOlderLines();
   LineAndForgotten CatchUpWith(const model::Line& line, const model::Line& stored);  // what to log
@@ -192,7 +195,8 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   StoreEvents* events_ = nullptr;
   bool damaged_ = false;  // a durable batch was found lost when this life began
   std::set<ChainId> damaged_chains_;
-  std::set<ChainId> discarding_;  // until position `discarded_at_` is durable
+  std::set<LineageId> damaged_copies_;  // streams of the metadata copy
+  std::set<ChainId> discarding_;        // until position `discarded_at_` is durable
   uint64_t discarded_at_ = 0;
   uint64_t reopen_at_ = 0;  // once this position is durable; 0: never
   std::map<ChainId, ChainRecord> recovered_chains_;

@@ -1,6 +1,7 @@
 // Which chains of a store have lost durable records (design 4.2). A batch that is lost may have
 // been of any chain: all that recovery knows are damaged, until each has been discarded and filled
 // anew. They stand in a note; the superblock says that a loss was found until that note is durable.
+// Damaged streams of the metadata copy stand in a note of their own, until they are replaced.
 #include <cstring>
 #include <set>
 #include <string>
@@ -40,6 +41,23 @@ uint64_t ChunkStoreImpl::AppendDamage() {
     note.append(reinterpret_cast<const char*>(&raw), sizeof raw);
   }
   return AppendNote(kDamageNote, std::move(note));
+}
+
+void ChunkStoreImpl::NoteCopyDamageOfRecovery() {
+  damaged_copies_ = LoadCopyDamage(*this);
+  for (const ChunkKey& chunk : core_.index.chunks().Of(kCopyChain)) {
+    if (damaged_ || core_.state.uncertain().Find(chunk) != nullptr) NoteCopyDamage(chunk.lineage);
+  }
+}
+
+void ChunkStoreImpl::NoteCopyDamage(LineageId lineage) {
+  if (!core_.ok() || damaged_copies_.contains(lineage)) return;
+  std::erase_if(damaged_copies_, [this](LineageId earlier) {
+    return core_.index.chunks().NextOfLineage({earlier, ChunkIndex(0)}) == nullptr;
+  });
+  damaged_copies_.insert(lineage);
+  core_.Log(env::LogLevel::kWarning, "its metadata copy is damaged, and must be written again");
+  AppendNote(kCopyDamageNote, EncodeCopyDamage(damaged_copies_));
 }
 
 }  // namespace storpool::chunkstore

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "lib/base/check.h"
+#include "lib/chunkstore/copy_layout.h"
 #include "lib/chunkstore/root_check.h"
 #include "lib/chunkstore/segment_scan.h"
 #include "lib/chunkstore/table_reading.h"
@@ -95,6 +96,10 @@ Task Inspector::Step(InspectOp* op) {
       (!std::exchange(has_left_segment_, true) || segment == core_.log().segment())) {
     core_.log().LeaveSegment();
   }
+  std::erase_if(op->flaws, [this](const InspectOp::Flaw& flaw) {
+    if (flaw.chain == kCopyChain) on_copy_flaw_(flaw.chunk.lineage);
+    return flaw.chain == kCopyChain;
+  });
   if (is_done || op->at_end) visit_.reset();
   if (is_done) ++op->place;
   co_return status;

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <list>
 #include <memory>
+#include <utility>
 
 #include "lib/chunkstore/checkpointer.h"
 #include "lib/chunkstore/segment_walk.h"
@@ -18,8 +19,11 @@ namespace storpool::chunkstore {
 
 class Inspector {
  public:
-  Inspector(StoreCore& core, Checkpointer& checkpointer)
-      : core_(core), checkpointer_(checkpointer) {}
+  // No mirror can heal a block of the metadata copy, so such a flaw goes here instead of to the op.
+  using OnCopyFlaw = absl::AnyInvocable<void(LineageId)>;
+
+  Inspector(StoreCore& core, Checkpointer& checkpointer, OnCopyFlaw on_copy_flaw)
+      : core_(core), checkpointer_(checkpointer), on_copy_flaw_(std::move(on_copy_flaw)) {}
 
   void Inspect(InspectOp* op) { Start(op, Step(op)); }
   void InspectAgain(InspectOp* op) { Start(op, LookAgain(op)); }
@@ -63,6 +67,7 @@ class Inspector {
 
   StoreCore& core_;
   Checkpointer& checkpointer_;
+  OnCopyFlaw on_copy_flaw_;
   std::unique_ptr<Visit> visit_;
   bool busy_ = false;
   bool has_left_segment_ = false;  // the log, in this scrub

@@ -63,6 +63,7 @@ Task ChunkStoreImpl::Recover(uint32_t* percent) {
   SP_RETURN_CO(co_await recovery.ListUsedSegments());
   settler_.EndReplay();
   recovered_chains_ = core_.state.CopyChains();
+  recovered_chains_.erase(kCopyChain);
   LoadDamage();
   if (current) SP_RETURN_CO(co_await BeginIncarnation(recovery));
   SP_RETURN_CO(co_await Enlarge());
@@ -129,6 +130,7 @@ Task ChunkStoreImpl::WriteFirstBatch() {
   }
   OpenLog(sizeof record, 0).writer.AddFixed(RecordKind::kRecovered, record);
   if (damaged_) AppendDamage();
+  NoteCopyDamageOfRecovery();
   core_.Wake();
   while (core_.ok() && !log.idle()) co_await core_.Progress();
   witnessed_ = log.durable_number();

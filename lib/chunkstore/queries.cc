@@ -95,7 +95,7 @@ std::vector<UncertainRange> ChunkStoreImpl::Uncertain(size_t count_max) const {
   std::vector<UncertainRange> ranges;
   for (const auto& [chunk, range] : core_.state.uncertain().all()) {
     if (ranges.size() == count_max) break;
-    ranges.push_back({range.chain, chunk, range.blocks});
+    if (range.chain != kCopyChain) ranges.push_back({range.chain, chunk, range.blocks});
   }
   return ranges;
 }
@@ -128,9 +128,10 @@ ChunkIndex ChunkStoreImpl::SeekData(const ChunkKey& from) const {
 
 std::optional<std::pair<ChunkKey, ChainId>> ChunkStoreImpl::NextChunk(const ChunkKey& from) const {
   const ChunkTable::Rows& rows = core_.index.chunks().rows();
-  const Chunk* chunk = rows.At(rows.LowerBound(from));
-  if (chunk == nullptr) return std::nullopt;
-  return std::pair(chunk->name, chunk->chain);
+  for (auto at = rows.LowerBound(from); const Chunk* chunk = rows.At(at); at = rows.Next(at)) {
+    if (chunk->chain != kCopyChain) return std::pair(chunk->name, chunk->chain);
+  }
+  return std::nullopt;
 }
 
 void ChunkStoreImpl::CountLayers(LayerCounter* counter) const {

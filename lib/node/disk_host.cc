@@ -128,6 +128,7 @@ DiskHost::DiskHost(Services& services, const ChainContext& context,
       store_(std::move(store)) {
   const chunkstore::StoreIdentity& identity = store_->identity();
   own_ = {identity.disk, identity.store, identity.incarnation};
+  metadata_copy_ = std::make_unique<chunkstore::CopyStore>(*store_, services_.pool);
   store_->SetEvents(this);
   drive_.set_last_copies([this] { return CountLastCopies(); });
   FollowClusterLevel();
@@ -306,6 +307,7 @@ void DiskHost::OnDurable(uint64_t position) {
     if (host->StillAwaits()) awaiting_[kept++] = host;
   }
   awaiting_.resize(kept);
+  metadata_copy_->OnDurable(position);
   if (waiters_.empty()) return;
   std::vector<Waiter> due;
   for (size_t i = 0; i < waiters_.size();) {
@@ -337,6 +339,7 @@ void DiskHost::OnFailed(const absl::Status& status) {
                                is_repairable ? "; it is out until its index is rebuilt"
                                              : "; it is out, see 'storpoolctl explain'"));
   }
+  metadata_copy_->OnFailed(status);
   context_.events.OnDiskFailed(own_.disk);
   context_.reports.DiskFailed(own_.disk, status);
   for (auto& [chain, host] : chains_) {

@@ -17,6 +17,7 @@
 #include "lib/chain/effects.h"
 #include "lib/chain/replica.h"
 #include "lib/chunkstore/chunk_store.h"
+#include "lib/chunkstore/copy_store.h"
 #include "lib/directory/directory.h"
 #include "lib/node/chain_host.h"
 #include "lib/node/node_options.h"
@@ -69,6 +70,7 @@ class DiskHost : private chunkstore::StoreEvents {
   // What had been lost when it was opened (4.2), for people; empty: nothing.
   const std::string& damage() const { return damage_; }
   chunkstore::ChunkStore& store() { return *store_; }
+  chunkstore::CopyStore& metadata_copy() { return *metadata_copy_; }
   WatchedDevice& drive() { return drive_; }
   bool failed() const { return failed_; }
   DiskCounters& counters() { return counters_; }
@@ -157,6 +159,7 @@ class DiskHost : private chunkstore::StoreEvents {
   std::vector<Waiter> waiters_;
   TrimWait trim_wait_;
   std::unique_ptr<Scrubber> scrubber_;
+  std::unique_ptr<chunkstore::CopyStore> metadata_copy_;
   // Last, so that it goes first: nothing is called any more while the others go.
   std::unique_ptr<chunkstore::ChunkStore> store_;
 };

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/limits.h"
+#include "lib/chunkstore/copy_layout.h"
 #include "lib/control/convert.h"
 #include "lib/model/cluster_level.h"
 #include "lib/node/chain_table.h"
@@ -320,7 +321,7 @@ void MetadataSession::Beat() {
     DiskRoom& room = *beat.add_disks();
     room.set_disk(disk->id().value());
     room.set_usable_bytes(usage.usable_bytes);
-    room.set_stored_bytes(usage.stored_bytes);
+    room.set_stored_bytes(chunkstore::StoredVolumeBytes(disk->store()));
     room.set_free_bytes(usage.free_bytes);
     room.set_entries(usage.entries);
     const DiskCounters& counters = disk->counters();

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "lib/chunkstore/copy_layout.h"
 #include "lib/control/figures.h"
 #include "lib/node/chain_table.h"
 #include "lib/node/disk_host.h"
@@ -68,7 +69,7 @@ NodeFigures Meter::Figures() {
     *one.mutable_store() = control::ToMessage(disk->counters().AtStore());
     *one.mutable_commits() = control::ToMessage(disk->counters().commits);
     one.set_usable_bytes(usage.usable_bytes);
-    one.set_stored_bytes(usage.stored_bytes);
+    one.set_stored_bytes(chunkstore::StoredVolumeBytes(disk->store()));
     one.set_free_bytes(usage.free_bytes);
     one.set_memory_bytes(usage.memory_bytes);
     one.set_copied_bytes(disk->counters().copied_bytes);

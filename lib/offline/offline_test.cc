@@ -1,8 +1,11 @@
 // Whose copy of a chain counts, on disks as crashes and changes of members leave them.
 #include <list>
 
+#include "lib/chunkstore/testing/copy_fixture.h"
+#include "lib/chunkstore/testing/index_damage.h"
 #include "lib/chunkstore/testing/store_fixture.h"
 #include "lib/control/convert.h"
+#include "lib/offline/copy_reader.h"
 #include "lib/offline/export.h"
 #include "lib/offline/verify.h"
 #include "lib/placement/locate.h"
@@ -147,6 +150,57 @@ TEST_F(OfflineTest, ADiskWhoseLogIsDamagedSaysWhereAndIsNotBelieved) {
   EXPECT_EQ(Exported({0}), 1u);
   EXPECT_EQ(gaps_.size(), 1u);
   EXPECT_EQ(Exported({0, 1}), 2u);
+}
+
+class OfflineCopyTest : public OfflineTest {
+ protected:
+  OfflineCopyTest() {
+    lives_[0] = nullptr;
+    chunkstore::CopyLife life(&disks_[0], pool_);
+    EXPECT_TRUE(life.Start().ok());
+    life.store().UpgradeFormat();
+    life.WriteStream(5, bytes_, "head");
+    EXPECT_TRUE(life.Close().ok());
+  }
+  OfflineDisk& Recovered(uint16_t id) {
+    OfflineDisk& disk = *Offline(id);
+    EXPECT_TRUE(disk.Recover().ok());
+    return disk;
+  }
+  std::vector<std::string> Verified() {
+    std::vector<std::string> found;
+    const auto tell = [&](const Damage& damage) { found.push_back(damage.text); };
+    EXPECT_TRUE(Verify(*Offline(0), tell, [](auto...) {}).ok());
+    return found;
+  }
+
+  const std::string bytes_ = chunkstore::RandomBytes(1, 100000);
+};
+
+TEST_F(OfflineCopyTest, IsReadAndIsNoVolume) {
+  OfflineDisk& disk = Recovered(0);
+  EXPECT_EQ(CopyHeadOf(disk).value(), (chunkstore::CopyHead{5, bytes_.size(), "head"}));
+  EXPECT_TRUE(ReadCopyStream(disk, 7, bytes_.size() - 7).value() == bytes_.substr(7));
+  EXPECT_EQ(disk.chains().size(), 1u);
+  EXPECT_EQ(Catalog::Of({&disk})->lines().size(), 1u);
+  EXPECT_TRUE(Catalog::Of({&disk})->without_line().empty());
+  EXPECT_TRUE(Verified().empty());
+  EXPECT_EQ(Exported({0}), 1u);
+  EXPECT_TRUE(absl::IsNotFound(CopyHeadOf(Recovered(1)).status()));
+}
+
+TEST_F(OfflineCopyTest, IsReadWithoutTheIndex) {
+  chunkstore::IndexDamager(disks_[0]).EraseTables();
+  EXPECT_TRUE(ReadCopyStream(Recovered(0), 0, bytes_.size()).value() == bytes_);
+}
+
+TEST_F(OfflineCopyTest, ItsDamageIsNotAVolumes) {
+  chunkstore::DamageBytes(disks_[0], bytes_.substr(kBlockBytes, 64));
+  EXPECT_TRUE(absl::IsDataLoss(ReadCopyStream(Recovered(0), 0, bytes_.size()).status()));
+  EXPECT_EQ(Verified(),
+            std::vector<std::string>{"the metadata copy is damaged; use that of another disk"});
+  EXPECT_EQ(Exported({0}), 1u);
+  EXPECT_TRUE(gaps_.empty());
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/chunkstore/copy_layout.h"
 #include "lib/offline/awaited.h"
 
 namespace storpool::offline {
@@ -94,6 +95,15 @@ void TellFlaws(OfflineDisk& disk, const chunkstore::InspectOp& step, std::set<ui
   }
 }
 
+// After the inspection, which notes what it finds there.
+void TellCopyDamage(const chunkstore::ChunkStore& store, const Tell& tell) {
+  const absl::StatusOr<chunkstore::StoredStream> stream = chunkstore::LoadStoredStream(store);
+  if (stream.ok() ? chunkstore::LoadCopyDamage(store).contains(stream->lineage)
+                  : absl::IsDataLoss(stream.status())) {
+    tell({"block", std::nullopt, "the metadata copy is damaged; use that of another disk"});
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<uint64_t> Verify(OfflineDisk& disk, const Tell& tell, const Progress& progress) {
@@ -115,6 +125,7 @@ absl::StatusOr<uint64_t> Verify(OfflineDisk& disk, const Tell& tell, const Progr
     done_bytes += step.live_bytes;
     progress(done_bytes, disk.store().usage().stored_bytes);
   }
+  TellCopyDamage(disk.store(), tell);
   return done_bytes;
 }
 

@@ -1,6 +1,7 @@
 #include "lib/sim/store_tap.h"
 
 #include "lib/base/check.h"
+#include "lib/chunkstore/copy_layout.h"
 #include "lib/control/convert.h"
 
 namespace storpool::sim {
@@ -18,6 +19,7 @@ std::map<ChainId, ChainRecord> LedgerStore::TakeChains() {
 }
 
 uint64_t LedgerStore::AppendEntry(ChainId chain, Entry entry) {
+  if (chain == chunkstore::kCopyChain) return StoreTap::AppendEntry(chain, std::move(entry));
   Entry seen = entry;
   const uint64_t position = StoreTap::AppendEntry(chain, std::move(entry));
   ledger_.Appended(disk_, chain, seen, position);
@@ -60,6 +62,7 @@ void LedgerStore::Split(TableId table, model::TableSplit to, OnSplit done) {
 }
 
 uint64_t LedgerStore::AppendDropLineage(LineageId lineage) {
+  if (lineage >= chunkstore::kFirstCopyLineage) return StoreTap::AppendDropLineage(lineage);
   const auto kept = lines().find(lineage);
   const bool is_gone = gone_.contains(lineage) || (kept != lines().end() && kept->second.dropped);
   if (!is_gone) ledger_.DroppedWithoutRecord(disk_, lineage);
