@@ -335,7 +335,7 @@ Parameter WitnessParameter() {
           .kind = Kind::kFlag,
           .help =
               "Instead of disks: only votes in metadata, so that two hosts or two sites can fail "
-              "over."};
+              "over. Never restore it from an image: join a new one."};
 }
 
 Parameter HostFileParameter() {
