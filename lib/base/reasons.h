@@ -40,6 +40,7 @@ inline constexpr char kProject[] = "project";
 inline constexpr char kToken[] = "token";
 inline constexpr char kTarget[] = "target";
 inline constexpr char kDisk[] = "disk";
+inline constexpr char kChain[] = "chain";
 inline constexpr char kNode[] = "node";
 inline constexpr char kClient[] = "client";
 inline constexpr char kDrive[] = "drive";
@@ -67,13 +68,17 @@ std::vector<NamedObject> ErrorObjects(const absl::Status& status);
 
 // To and from the fields `reason` and `objects` of an ApiError or ErrorCause.
 template <class Message>
-void PutCause(const absl::Status& status, Message& message) {
-  message.set_reason(ErrorReason(status));
-  for (const NamedObject& object : ErrorObjects(status)) {
+void PutObjects(const std::vector<NamedObject>& objects, Message& message) {
+  for (const NamedObject& object : objects) {
     auto& added = *message.add_objects();
     added.set_kind(object.kind);
     added.set_name(object.name);
   }
+}
+template <class Message>
+void PutCause(const absl::Status& status, Message& message) {
+  message.set_reason(ErrorReason(status));
+  PutObjects(ErrorObjects(status), message);
 }
 template <class Message>
 absl::Status WithCause(const Message& message, absl::Status status) {

@@ -40,4 +40,8 @@ template void Effects::Add(Promotable effect);
 template void Effects::Add(Raised effect);
 template void Effects::Add(Alarm effect);
 
+Alarm AlarmAbout(ChainId chain, DiskId disk, const std::string& what) {
+  return {"chain " + ToString(chain) + ": disk " + std::to_string(disk.value()) + " " + what, disk};
+}
+
 }  // namespace storpool::chain

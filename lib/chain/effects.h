@@ -232,7 +232,10 @@ struct Raised {
 // Something that an operator must see.
 struct Alarm {
   std::string text;
+  std::optional<DiskId> disk = {};  // the member that it is about
 };
+// "chain 1:2: disk 3 WHAT"
+Alarm AlarmAbout(ChainId chain, DiskId disk, const std::string& what);
 
 using Effect = std::variant<Persist, SetCommitted, StoreRead, StoreExtent, StoreLastLayer,
                             StoreNewBlocks, StoreScan, StoreListChunks, StorePendingAbove, Reserve,

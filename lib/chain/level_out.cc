@@ -122,9 +122,9 @@ void DecideLevel(ReplicaState& s, Effects& out) {
     const Version durable = reported.common.durable;
     if (durable < committed) {  // demoted, with an alarm
       if (!s.level_out.failed)
-        out.Add(Alarm{"chain " + ToString(s.chain) + ": disk " + std::to_string(m.disk.value()) +
-                      " has " + ToString(durable) + ", but " + ToString(committed) +
-                      " was committed: it has lost acknowledged writes"});
+        out.Add(AlarmAbout(s.chain, m.disk,
+                           "has " + ToString(durable) + ", but " + ToString(committed) +
+                               " was committed: it has lost acknowledged writes"));
       return Fail(s, m.disk, "has lost acknowledged writes", out);
     }
     lowest = lowest ? std::min(*lowest, durable) : durable;

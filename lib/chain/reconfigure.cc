@@ -20,11 +20,12 @@ void KeepAside(ReplicaState& s, Version continued_at, Effects& out) {
   EndEpoch(s, out);
   s.role = Role::kNone;
   s.kept_aside = true;
-  out.Add(Alarm{"chain " + ToString(s.chain) + ": disk " + std::to_string(s.self.disk.value()) +
-                " knows " + ToString(std::max(s.committed, s.base)) + " as committed, above " +
-                ToString(continued_at) +
-                ", where the chain went on without it: acknowledged writes were lost elsewhere; "
-                "its content is kept aside until the operator chooses"});
+  out.Add(AlarmAbout(
+      s.chain, s.self.disk,
+      "knows " + ToString(std::max(s.committed, s.base)) + " as committed, above " +
+          ToString(continued_at) +
+          ", where the chain went on without it: acknowledged writes were lost elsewhere; "
+          "its content is kept aside until the operator chooses"));
 }
 
 // What it had as committed above the T that excluded it would be resynced away (5.5h). A member
@@ -261,10 +262,9 @@ void LearnOpened(ReplicaState& s, const ChainConfig& opened, Effects& out) {
     if (opened.epoch > s.epoch) {
       // It opened because this member had adopted it, durably: the store went back in time.
       if (!s.damaged) {
-        out.Add(Alarm{"chain " + ToString(s.chain) + ": disk " +
-                      std::to_string(s.self.disk.value()) + " has forgotten epoch " +
-                      std::to_string(opened.epoch.value()) +
-                      ": it was rolled back, or told to discard the chain"});
+        out.Add(AlarmAbout(s.chain, s.self.disk,
+                           "has forgotten epoch " + std::to_string(opened.epoch.value()) +
+                               ": it was rolled back, or told to discard the chain"));
       }
       s.damaged = true;
       // Its incarnation went back too, so metadata may not see that it has restarted.

@@ -92,8 +92,7 @@ void ApplyFirst(ReplicaState& s, Instant now, Effects& out) {
 
 void EndForSpace(ReplicaState& s, bool held_by_resyncs, Instant now, Effects& out) {
   if (!held_by_resyncs) {
-    out.Add(Alarm{"chain " + ToString(s.chain) + ": disk " + std::to_string(s.self.disk.value()) +
-                  " is too full to be resynced"});
+    out.Add(AlarmAbout(s.chain, s.self.disk, "is too full to be resynced"));
     s.sync_from = now + kFullRetry;
   }
   s.borrow_from = now + (held_by_resyncs ? kBorrowRetry : kBorrowRetryWhenFull);

@@ -73,11 +73,12 @@ void EndPass(ReplicaState& s, SyncSource& source, Instant now, Effects& out) {
   }
   source.rescan_delay = std::clamp(source.rescan_delay * 2, kRescanFirst, kRescanMax);
   source.rescan_at = now + source.rescan_delay;
-  out.Add(Alarm{"chain " + ToString(s.chain) + ": disk " + std::to_string(source.target.value()) +
-                " cannot be resynced to the end: " + source.lost +
-                " is damaged here and no other mirror has it (" +
-                std::to_string(source.unfinished.size()) +
-                " chunks have such blocks); overwrite it, or bring back a mirror that has it"});
+  out.Add(AlarmAbout(
+      s.chain, source.target,
+      "cannot be resynced to the end: " + source.lost +
+          " is damaged here and no other mirror has it (" +
+          std::to_string(source.unfinished.size()) +
+          " chunks have such blocks); overwrite it, or bring back a mirror that has it"));
 }
 
 // The next step of the scan, as far as the target's acknowledgements allow.
@@ -105,8 +106,8 @@ bool LookAfter(ReplicaState& s, SyncSource& source, Instant now, Effects& out) {
   source.look_at = waits ? source.progress_at + kHung : Instant::Max();
   if (now < source.look_at) return true;
   const DiskId target = source.target;
-  out.Add(Alarm{"chain " + ToString(s.chain) + ": disk " + std::to_string(target.value()) +
-                " is not persisting the data it receives: its resync is stalled"});
+  out.Add(
+      AlarmAbout(s.chain, target, "is not persisting the data it receives: its resync is stalled"));
   EndSource(s, target, "the target makes nothing durable", out);
   return false;
 }

@@ -93,9 +93,10 @@ bool LacksClaimedWrite(ReplicaState& s, const Session& session, Effects& out) {
     return false;
   }
   if (!std::exchange(claim->second.is_refuted, true)) {
-    out.Add(Alarm{"chain " + ToString(s.chain) + ": disk " + std::to_string(s.self.disk.value()) +
-                  " lacks writes that were acknowledged to client " +
-                  std::to_string(session.client.value()) + ": it or its journal was rolled back"});
+    out.Add(AlarmAbout(s.chain, s.self.disk,
+                       "lacks writes that were acknowledged to client " +
+                           std::to_string(session.client.value()) +
+                           ": it or its journal was rolled back"));
   }
   return true;
 }

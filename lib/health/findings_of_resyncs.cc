@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/base/limits.h"
+#include "lib/base/reasons.h"
 #include "lib/base/size.h"
 #include "lib/health/disk_health.h"
 #include "lib/health/findings.h"
@@ -22,10 +22,16 @@ namespace {
 const RaisedAlarm* AlarmAbout(const std::vector<metadata::Transfer>& transfers,
                               const metadata::LiveView& live) {
   for (auto alarm = live.alarms().rbegin(); alarm != live.alarms().rend(); ++alarm) {
+    const auto names = [&alarm](const NamedObject& object) {
+      return std::ranges::any_of(alarm->objects(), [&object](const ErrorObject& one) {
+        return NamedObject(one.kind(), one.name()) == object;
+      });
+    };
     for (const metadata::Transfer& transfer : transfers) {
-      const std::string about = absl::StrCat("chain ", ToString(ChainId::FromRaw(transfer.chain)),
-                                             ": disk ", transfer.target, " ");
-      if (absl::StrContains(alarm->text(), about)) return &*alarm;
+      if (names({kinds::kChain, ToString(ChainId::FromRaw(transfer.chain))}) &&
+          names({kinds::kDisk, transfer.target})) {
+        return &*alarm;
+      }
     }
   }
   return nullptr;

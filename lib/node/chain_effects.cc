@@ -247,8 +247,11 @@ void ChainHost::Do(chain::Raised&& e) {
 }
 
 void ChainHost::Do(chain::Alarm&& e) {
+  std::vector<NamedObject> objects = {{kinds::kChain, ToString(chain_)}};
+  if (e.disk) objects.emplace_back(kinds::kDisk, e.disk->value());
   context_.reports.Alarm(
-      absl::StrCat("disk ", disk_.id().value(), " of node ", services_.self.value(), ", ", e.text));
+      absl::StrCat("disk ", disk_.id().value(), " of node ", services_.self.value(), ", ", e.text),
+      objects);
 }
 
 }  // namespace storpool::node

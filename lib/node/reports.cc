@@ -32,10 +32,11 @@ void Reports::Send(const ToMetadata& message) {
   if (registered_) link_.Send(message);
 }
 
-void Reports::Alarm(const std::string& text) {
+void Reports::Alarm(const std::string& text, const std::vector<NamedObject>& objects) {
   services_.Log(env::LogLevel::kError, text);
   ToMetadata message;
   message.mutable_alarm()->set_text(Legible(text));
+  PutObjects(objects, *message.mutable_alarm());
   Send(message);
 }
 

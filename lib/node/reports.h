@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/base/reasons.h"
 #include "lib/control/link.h"
 #include "lib/env/reactor.h"
 #include "lib/node/services.h"
@@ -30,7 +31,7 @@ class Reports {
   void Repeat();
 
   void Send(const ToMetadata& message);
-  void Alarm(const std::string& text);
+  void Alarm(const std::string& text, const std::vector<NamedObject>& objects = {});
   // The link to `node` is bad; `why` is its last failure.
   void Suspect(NodeId node, const absl::Status& why);
   // kCancelled: it was removed on purpose.

@@ -59,7 +59,8 @@ void Leader::OnLinkMessage(control::Peer* link, const ToMetadata& message) {
       rollback_guard_.OnSubscribe(*state, message.subscribe());
       return map_news_.OnSubscribe(*state, message.subscribe());
     case ToMetadata::kAlarm:
-      return context_.AddAlarm(NameOf(*state), message.alarm().text());
+      context_.AddAlarm(NameOf(*state), message.alarm().text());
+      return context_.live.SetObjectsOfLastAlarm(message.alarm());
     case ToMetadata::kSuspect:
       return ejection_.OnSuspect(*state, message.suspect());
     case ToMetadata::kAttachmentReady:

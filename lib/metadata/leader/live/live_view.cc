@@ -93,6 +93,13 @@ void LiveView::AddAlarm(int64_t at_seconds, const std::string& from, const std::
   if (alarms_.size() > kAlarmsMax) alarms_.pop_front();
 }
 
+void LiveView::SetObjectsOfLastAlarm(const Alarm& reported) {
+  constexpr size_t kObjectsBytesMax = 256;
+  RaisedAlarm objects;
+  *objects.mutable_objects() = reported.objects();
+  if (objects.ByteSizeLong() <= kObjectsBytesMax) alarms_.back().MergeFrom(objects);
+}
+
 bool LiveView::Acknowledge(uint64_t alarm) {
   bool found = alarm == 0;
   for (RaisedAlarm& raised : alarms_) {

@@ -157,6 +157,7 @@ class LiveView {
   void AddPause(uint64_t snapshot, Duration pause);
   void AddFailedOperation(uint64_t operation, std::string why);
   void AddAlarm(int64_t at_seconds, const std::string& from, const std::string& text);
+  void SetObjectsOfLastAlarm(const Alarm& reported);
   void ClearAlarms() { alarms_.clear(); }
   // 0: all. False: there is no such alarm.
   bool Acknowledge(uint64_t alarm);
