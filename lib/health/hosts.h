@@ -36,7 +36,7 @@ class Machines {
   const metadata::Leader& leader() const { return view_.leader; }
 
  private:
-  Runner RunnerOf(const std::string& machine, const std::string& host) const;
+  remedy::Place PlaceOf(const std::string& machine) const;
 
   const HostsView& view_;
   const Hosts& hosts_;

@@ -1,4 +1,6 @@
 // Finds the host of a remedy, and what runs the daemons there.
+#include <algorithm>
+
 #include "absl/strings/numbers.h"
 #include "absl/strings/strip.h"
 #include "lib/health/hosts.h"
@@ -25,15 +27,12 @@ std::string Machines::HostOf(const std::string& subject) const {
 }
 
 void Machines::Render(Finding::Remedy& remedy) const {
-  const auto place_of = [this](const std::string& machine) {
-    const std::string host = HostOf(machine);
-    return remedy::Place{RunnerOf(machine, host), host};
-  };
-  remedy::Render(place_of, remedy);
+  remedy::Render([this](const std::string& machine) { return PlaceOf(machine); }, remedy);
 }
 
-// The first that is known: the daemon's own, another daemon's of its host, or the leader's.
-Runner Machines::RunnerOf(const std::string& machine, const std::string& host) const {
+// The first runner that is known: the daemon's own, or another daemon's of its host.
+remedy::Place Machines::PlaceOf(const std::string& machine) const {
+  const std::string host = HostOf(machine);
   const metadata::State& state = view_.leader.state();
   const metadata::LiveView& live = view_.leader.live();
   const HostInfo& info = hosts_.contains(host) ? hosts_.at(host) : HostInfo::default_instance();
@@ -53,15 +52,25 @@ Runner Machines::RunnerOf(const std::string& machine, const std::string& host) c
   // Any other client may be a program that merely runs on that host.
   if (info.host().has_enrollment()) client(info.host().enrollment().id());
   if (info.host().has_restriction()) client(info.host().restriction().client());
-  if (runner.kind() != Runner::KIND_UNSPECIFIED) return runner;
+  if (runner.kind() != Runner::KIND_UNSPECIFIED) return {runner, host};
   runner = view_.metadata.runner();
+  const auto leads_there = [&](const MetadataStatusAnswer::Daemon& daemon) {
+    return daemon.leads() && HostOfDaemon(view_, daemon) == host;
+  };
+  const bool is_elsewhere =
+      host.empty() ? id != 0 : std::ranges::none_of(view_.metadata.daemons(), leads_there);
+  // Older releases name no runner. Pods and appliances mostly form a cluster with their like; the
+  // other hosts get the commands that those releases print.
+  const bool is_assumed =
+      is_elsewhere && runner.kind() != Runner::SYSTEMD && runner.kind() != Runner::KIND_UNSPECIFIED;
+  if (is_assumed && runner.kind() == Runner::CLUSTER_RUN) runner.Clear();
   if (!runner.directory().empty()) runner.set_directory("DIRECTORY");
   runner.set_kubernetes_node(host);
   if (remedy::IsPod(runner) && info.host().has_restriction()) {
     runner.set_kind(Runner::CLIENT_POD);
     runner.set_kubernetes_node(std::string(absl::StripSuffix(host, model::kClientHostSuffix)));
   }
-  return runner;
+  return {runner, host, is_assumed};
 }
 
 }  // namespace storpool::health

@@ -412,6 +412,25 @@ class Planner {
   std::vector<uint32_t> cluster_ports_;  // that other hosts connect to
 };
 
+remedy::Remedy ChooseOrErase(const HostDisk& disk) {
+  const bool is_foreign = disk.verdict.kind == embed::DriveVerdict::Kind::kForeign;
+  const env::DiskPlace place = embed::PlaceOf(disk.path);
+  if (!is_foreign || !place.is_range()) {
+    return remedy::Option(
+        "choose another one, or {} to destroy that data",
+        {"erase", disk.path, is_foreign ? remedy::kForeignData : remedy::kClusterData});
+  }
+  const embed::DriveContents whole =
+      embed::ReadDriveContents({place.path}).value_or(embed::DriveContents());
+  const bool begins_with_ours = !whole.occupants.empty() && whole.occupants[0].offset_bytes == 0;
+  const char* holds =
+      whole.foreign.empty() || begins_with_ours ? remedy::kForeignData : remedy::kForeignDevice;
+  const std::string first = absl::StrCat(place.offset_bytes >> 20),
+                    last = absl::StrCat((place.offset_bytes + place.size_bytes - 1) >> 20);
+  return remedy::Option("choose another one, or {} to destroy that data",
+                        {"erase", disk.path, holds, place.path, first, last});
+}
+
 }  // namespace
 
 absl::StatusOr<HostPlan> PlanHost(const HostLayout& layout, const HostSetupOptions& options) {
@@ -427,13 +446,10 @@ absl::Status TakeEnrollment(const Host::Enrollment& enrollment, bool erase, Host
   for (size_t i = 0; i < plan.disks.size(); ++i) {
     const HostDisk& disk = plan.disks[i];
     if (erase || disk.verdict.is_blank() || disk.id == plan.disk_ids[i]) continue;
-    const bool is_foreign = disk.verdict.kind == embed::DriveVerdict::Kind::kForeign;
     const absl::Status refusal = remedy::Advise(
         About({kinds::kDrive, disk.path}, absl::AlreadyExistsError(absl::StrCat(
                                               "disk ", disk.path, " ", disk.verdict.Describe()))),
-        remedy::Option(
-            "choose another one, or {} to destroy that data",
-            {"erase", disk.path, is_foreign ? remedy::kForeignData : remedy::kClusterData}));
+        ChooseOrErase(disk));
     const bool is_others =
         disk.verdict.kind == embed::DriveVerdict::Kind::kDisk && !disk.verdict.OwnDisk();
     return is_others ? metadata::Because(kDiskOfOtherCluster, refusal) : refusal;

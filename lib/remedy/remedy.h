@@ -53,12 +53,15 @@ Remedy AtClient(uint32_t id, Do::Action action, std::string text);
 inline Step Setting(const char* key) { return {Do::SET_OPTION, {key}}; }
 // One step SET_OPTION: Option("{} to move the ports", {"port", "PORT"}). "disks" has no value.
 // "erase" is followed by the drive's path and by one of these, for where there is no such option.
+// For foreign data in a range: also the device, the range's first and last MiB.
 inline constexpr char kForeignData[] = "foreign", kClusterData[] = "cluster";
+inline constexpr char kForeignDevice[] = "device";  // The data around the range is foreign, too.
 Remedy Option(std::string text, const std::vector<std::string>& words);
 
 struct Place {
   Runner runner;
-  std::string host;  // empty if unknown
+  std::string host;         // empty if unknown
+  bool is_assumed = false;  // The runner is a guess, and the text says so if it matters.
 };
 // Fills in `text` and `commands`, each step for the place of its machine. If a step cannot be taken
 // there, the text says so, and there are no commands.

@@ -3,6 +3,7 @@
 #include <optional>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "lib/remedy/remedy.h"
@@ -99,6 +100,22 @@ Lines ForClusterRun(const RemedyStep& step, const std::string& directory) {
   }
 }
 
+// Other programs know no ranges, and the rest of the device may hold disks.
+std::string WipeRange(const RemedyStep& step) {
+  static constexpr uint64_t kMib = 5;  // at each end, where signatures are looked for
+  uint64_t first = 0, last = 0;
+  if (!absl::SimpleAtoi(step.words(4), &first) || !absl::SimpleAtoi(step.words(5), &last)) {
+    return "erase the range";
+  }
+  const std::string device = ShellWord(step.words(3));
+  const auto zero = [&device](uint64_t at) {
+    return absl::StrCat("'dd if=/dev/zero of=", device, " bs=1M seek=", at, " count=", kMib,
+                        " conv=notrunc,fsync'");
+  };
+  return absl::StrCat("run ", step.words(2) == kForeignDevice ? "'wipefs -a " + device + "', " : "",
+                      zero(first), " and ", zero(last + 1 - kMib), " in this pod");
+}
+
 std::string OptionInChart(const RemedyStep& step) {
   const std::string option = FirstWord(step);
   if (option == "STORPOOL_NODE_DISKS") return "this node's drives in cluster.nodes";
@@ -108,6 +125,7 @@ std::string OptionInChart(const RemedyStep& step) {
   if (option == "disks") return "correct cluster.nodes, or the node's annotation";
   if (option != "erase" || step.words_size() < 3)
     return "set this node's " + option + " in cluster.nodes";
+  if (step.words_size() >= 6) return WipeRange(step);
   // storpoolctl erases only what belongs to a cluster.
   const std::string path = ShellWord(step.words(1));
   return step.words(2) == kForeignData
@@ -194,6 +212,12 @@ Lines LinesOf(const RemedyStep& step, const Runner& runner) {
   return runner.kind() == Runner::LIBRARY ? ForLibrary(step) : ForSystemd(step);
 }
 
+bool DependsOnRunner(const RemedyStep& step) {
+  Runner pod;
+  pod.set_kind(Runner::STORAGE_POD);
+  return ForPod(step, pod) != ForSystemd(step);
+}
+
 std::string Where(const std::string& machine, const std::string& host) {
   return "at " + machine + (host.empty() || machine.starts_with("host ") ? "" : " on " + host);
 }
@@ -227,13 +251,14 @@ void Render(const std::function<Place(const std::string& machine)>& place_of, Re
   if (remedy.steps().empty()) return;  // from an older release
   remedy.set_text(remedy.pattern());
   remedy.clear_commands();
-  bool is_possible = true;
+  bool is_possible = true, is_assumed = false;
   std::string machine = remedy.machine();  // where the reader is
   for (RemedyStep& step : *remedy.mutable_steps()) {
     const Place place = place_of(step.machine());
     step.set_host(place.host);
     const Lines lines = LinesOf(step, place.runner);
     is_possible = is_possible && lines;
+    is_assumed = is_assumed || (place.is_assumed && DependsOnRunner(step));
     if (!lines || lines->empty() || PutIntoText(step, lines->front(), *remedy.mutable_text()))
       continue;
     if (!step.machine().empty() && step.machine() != machine) {
@@ -241,6 +266,9 @@ void Render(const std::function<Place(const std::string& machine)>& place_of, Re
       remedy.add_commands("# " + Where(machine, place.host) + ":");
     }
     remedy.mutable_commands()->Add(lines->begin(), lines->end());
+  }
+  if (is_assumed) {
+    *remedy.mutable_text() += " (what runs the daemons there is not known; adapt this if needed)";
   }
   if (is_possible) return;
   remedy.clear_commands();

@@ -232,6 +232,24 @@ TEST_F(HostsTest, ANewLeaderKnowsTheRunnerOfAHostThatIsDown) {
   EXPECT_FALSE(shared.disks().nodes(3).has_runner());
 }
 
+TEST_F(HostsTest, AnUnknownRunnerIsNotTakenForTheLeadersWithoutSayingSo) {
+  cluster.node(4).Kill(/*refused=*/true);
+  Run(2);
+  const auto remedy_under = [this](Runner::Kind leader) {
+    Admin::Self self{"h2:7480", "0", &group_};
+    self.runner.set_kind(leader);
+    admin = std::make_unique<Admin>(cluster.leader(), cluster.reactor.clock(), self);
+    return FindingOf("node-down").remedies(0);
+  };
+  for (const Runner::Kind leader : {Runner::SYSTEMD, Runner::CLUSTER_RUN}) {
+    EXPECT_THAT(remedy_under(leader).commands(), ElementsAre("systemctl restart storpool_node"));
+  }
+  EXPECT_THAT(remedy_under(Runner::SYSTEMD).text(), testing::Not(HasSubstr("is not known")));
+  for (const Runner::Kind leader : {Runner::CLUSTER_RUN, Runner::STORAGE_POD, Runner::LIBRARY}) {
+    EXPECT_THAT(remedy_under(leader).text(), HasSubstr("is not known"));
+  }
+}
+
 TEST_F(HostsTest, ANewLeaderAssumesItsOwnRunnerForAHostThatIsDown) {
   cluster.node(4).Kill(/*refused=*/true);
   cluster.client(2).Kill(/*refused=*/true);

@@ -1,0 +1,56 @@
+// The remedy that a pod prints for a used drive, run as printed.
+#include "lib/host/plan.h"
+
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_split.h"
+#include "lib/remedy/refusal.h"
+
+namespace storpool::host {
+namespace {
+
+bool Shell(const std::string& command) {
+  return std::system(("PATH=/usr/sbin:/usr/bin; " + command).c_str()) == 0;  // NOLINT
+}
+
+embed::DriveVerdict VerdictOf(const std::string& place) {
+  return embed::Judge(embed::ReadDriveContents(embed::PlaceOf(place)), {});
+}
+
+void RunRemedyOfPod(const std::string& place) {
+  HostPlan plan;
+  HostDisk& disk = plan.disks.emplace_back();
+  disk.path = place;
+  disk.verdict = VerdictOf(place);
+  Host::Enrollment enrollment;
+  enrollment.add_disks(101);
+  Runner pod;
+  pod.set_kind(Runner::STORAGE_POD);
+  const absl::Status refusal =
+      remedy::RenderForCaller(TakeEnrollment(enrollment, /*erase=*/false, plan), pod);
+  ASSERT_EQ(remedy::RemediesOf(refusal).size(), 1) << refusal;
+  const std::vector<std::string> parts =
+      absl::StrSplit(remedy::RemediesOf(refusal)[0].text(), '\'');
+  for (size_t quoted = 1; quoted < parts.size(); quoted += 2) ASSERT_TRUE(Shell(parts[quoted]));
+}
+
+TEST(PlanTest, APodsRemedyFreesARangeAndKeepsWhatIsBesideIt) {
+  for (const bool is_in_swap : {false, true}) {
+    const std::string drive = testing::TempDir() + "/drive", range = drive + "@8M+256M";
+    std::ofstream(drive) << std::string(16 << 20, 'x');
+    std::filesystem::resize_file(drive, 300 << 20);
+    ASSERT_TRUE(!is_in_swap || Shell("mkswap -q " + drive));
+    RunRemedyOfPod(range);
+    EXPECT_TRUE(VerdictOf(range).is_blank()) << VerdictOf(range).Describe();
+    EXPECT_EQ(std::ifstream(drive).seekg((8 << 20) - 1).get(), 'x');
+  }
+}
+
+}  // namespace
+}  // namespace storpool::host
