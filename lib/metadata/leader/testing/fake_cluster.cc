@@ -22,6 +22,12 @@ const ChainMember* Find(const ChainConfig& config, uint32_t disk) {
   return nullptr;
 }
 
+// Keeps all entries, so that a test can replay them.
+struct UntrimmedLog final : env::MemoryLog {
+  using MemoryLog::MemoryLog;
+  absl::Status Trim(uint64_t) override { return absl::OkStatus(); }
+};
+
 }  // namespace
 
 FakeCluster::FakeCluster() {
@@ -34,7 +40,7 @@ void FakeCluster::StartLeader() {
   leader_.reset();  // It uses the replica to its end.
   ++options.term;
   options.own_store = &own_store;
-  log_ = std::make_unique<env::MemoryLog>(reactor, &medium);
+  log_ = std::make_unique<UntrimmedLog>(reactor, &medium);
   replica_ = std::make_unique<Replica>(store, *log_, sink_);
   ASSERT_TRUE(replica_->Start([] { ADD_FAILURE() << "the state is older than the log"; }).ok());
   leader_ = std::make_unique<Leader>(reactor, *replica_, *log_, sink_, options);
@@ -277,6 +283,23 @@ std::string FakeCluster::Dump() const {
                         })
                   .ok());
   return dump;
+}
+
+void FakeNode::AnswerMarks(const MarksOrder& order) {
+  ToMetadata answer;
+  answer.mutable_marks()->set_id(order.id());
+  for (const auto& [key, of_layer] : marks) {
+    const auto [lineage, layer] = key;
+    if (lineage != order.lineage() || layer <= order.above_layer() || layer > order.up_to_layer()) {
+      continue;
+    }
+    for (const auto& [place, mask] : of_layer) {
+      const uint64_t chunk = place * ChangedBlockQueries::kBlocksPerBitmap / kBlocksPerChunk;
+      if (chunk < order.first_chunk() || chunk >= order.end_chunk()) continue;
+      (*answer.mutable_marks()->mutable_marks())[place] |= mask;
+    }
+  }
+  Say(answer);
 }
 
 // As if it followed the disks section.

@@ -108,8 +108,16 @@ void FakePeer::TakeSection(const Section& section) {
   if (all.empty() || all[0].version() != section.version()) return;  // there is a newer one
   const AttachmentsSection& whole = all[0].attachments();
   const auto text = [](const auto& one) { return one.ShortDebugString(); };
-  EXPECT_TRUE(
-      std::ranges::equal(known.attachments().attachments(), whole.attachments(), {}, text, text));
+  // A session is not told of the reservations that it has made itself.
+  const auto as_told = [](const AttachmentsSection& of) {
+    std::string lines;
+    for (Attachment one : of.attachments()) {
+      one.clear_reservations();
+      lines += one.ShortDebugString() + "\n";
+    }
+    return lines;
+  };
+  EXPECT_EQ(as_told(known.attachments()), as_told(whole));
   EXPECT_TRUE(std::ranges::equal(known.attachments().volumes(), whole.volumes(), {}, text, text));
 }
 
@@ -334,19 +342,6 @@ void FakeNode::TryOpen() {
     it = coordinating_.erase(it);
     Say(message);
   }
-}
-
-void FakeNode::AnswerMarks(const MarksOrder& order) {
-  ToMetadata answer;
-  answer.mutable_marks()->set_id(order.id());
-  for (uint32_t layer = order.above_layer() + 1; layer <= order.up_to_layer(); ++layer) {
-    for (const auto& [place, mask] : marks[{order.lineage(), layer}]) {
-      const uint64_t chunk = place * ChangedBlockQueries::kBlocksPerBitmap / kBlocksPerChunk;
-      if (chunk < order.first_chunk() || chunk >= order.end_chunk()) continue;
-      (*answer.mutable_marks()->mutable_marks())[place] |= mask;
-    }
-  }
-  Say(answer);
 }
 
 void FakeNode::AnswerRaises() {
