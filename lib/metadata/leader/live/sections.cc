@@ -117,6 +117,8 @@ Section Attachments(const State& state, uint32_t client, const std::set<uint64_t
     Volume& volume = *content.add_volumes();
     volume = state.Shown(*state.FindVolume(id));
     volume.clear_next_generation();  // other clients' sessions count it on
+    volume.clear_template_name();    // no client needs these two, or is told when they change
+    volume.clear_template_id();
     *volume.mutable_limits() = LimitsInForce(state, volume);
     lines.insert(volume.lineage());
     for (uint64_t ancestor : state.Ancestors(volume.lineage())) lines.insert(ancestor);

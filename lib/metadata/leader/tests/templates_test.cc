@@ -133,6 +133,27 @@ TEST_F(TemplatesTest, AGroupInUseStaysAndItsUsersAreNamed) {
   EXPECT_TRUE(Do(DeleteGroup("default")).ok());
 }
 
+// The fake client compares what it knows after each change with its whole section.
+TEST_F(TemplatesTest, AClientKnowsNothingOutdatedAfterATemplateIsDeleted) {
+  cluster.Standard();
+  cluster.AddClient(1);
+  cluster.Run(Duration::Seconds(1));
+  for (const std::string name : {"v", "w"}) {
+    ASSERT_TRUE(cluster.CreateVolume(name).ok());
+  }
+  for (const std::string name : {"v", "w"}) {
+    Command attach;
+    attach.mutable_attach()->set_volume(name);
+    attach.mutable_attach()->set_client(1);
+    ASSERT_TRUE(Do(attach).ok());
+    cluster.Run(Duration::Seconds(1));
+    ASSERT_NE(cluster.client(1).Find(name), nullptr);
+    if (name == "v") {
+      ASSERT_TRUE(Do(DeleteTemplate("t")).ok());
+    }
+  }
+}
+
 TEST_F(TemplatesTest, TheSnapshotThatIsAParentDoesNotExpireAndCostsNothing) {
   cluster.Standard();
   ASSERT_TRUE(cluster.CreateVolume("v").ok());
