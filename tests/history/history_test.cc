@@ -160,6 +160,7 @@ TEST(HistoryTest, ReplaysAndBackupsEqualTheState) {
   };
   for (uint64_t seed = 1; seed <= 15 && !is_enough(); ++seed) {
     CheckHistory(seed, rounds, /*prints=*/false, across_jumps, unreached);
+    if (HasFailure()) return;
   }
   EXPECT_EQ(unreached.methods, kMethodsThatCannotSucceed);
   EXPECT_EQ(unreached.kinds, kKindsThatCannotOccur);

@@ -196,6 +196,9 @@ void FakeCluster::CheckLayers() {
     const auto client = clients_.find(a.client());
     if (client == clients_.end() || !client->second->up()) continue;
     if (!client->second->layers.contains(a.volume())) continue;
+    // Until it hears of this session's grant, it has the layer of an earlier one.
+    const Attachment* told = client->second->Find(state().Shown(volume).name());
+    if (told == nullptr || !told->granted() || told->generation() != a.generation()) continue;
     ASSERT_GE(client->second->layers[a.volume()], a.layer());
   }
   for (const auto& [id, volume] : state().volumes()) {

@@ -107,7 +107,6 @@ void FakePeer::TakeSection(const Section& section) {
   const std::vector<Section> all = SectionsAbove(cluster_.state(), section.name(), 0);
   if (all.empty() || all[0].version() != section.version()) return;  // there is a newer one
   const AttachmentsSection& whole = all[0].attachments();
-  const auto text = [](const auto& one) { return one.ShortDebugString(); };
   // A session is not told of the reservations that it has made itself.
   const auto as_told = [](const AttachmentsSection& of) {
     std::string lines;
@@ -115,10 +114,10 @@ void FakePeer::TakeSection(const Section& section) {
       one.clear_reservations();
       lines += one.ShortDebugString() + "\n";
     }
+    for (const Volume& one : of.volumes()) lines += one.ShortDebugString() + "\n";
     return lines;
   };
   EXPECT_EQ(as_told(known.attachments()), as_told(whole));
-  EXPECT_TRUE(std::ranges::equal(known.attachments().volumes(), whole.volumes(), {}, text, text));
 }
 
 void FakePeer::Pump() {
