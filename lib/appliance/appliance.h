@@ -105,7 +105,8 @@ class Appliance {
 
  private:
   absl::StatusOr<embed::KnownDisks> ListKnownDisks();
-  absl::Status Prepare(const embed::AssignedDisk& disk, const embed::KnownDisks& known);
+  absl::Status Prepare(const embed::AssignedDisk& disk, const embed::KnownDisks& known,
+                       bool dry_run = false);
   absl::Status Protect();
   absl::Status PlaceNewDisks();
   absl::Status DetachPredecessor();

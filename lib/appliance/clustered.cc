@@ -44,6 +44,7 @@ class Clustered final : public Appliance, private host::HostDaemons {
     is_member_ = host::PathExists(layout_.own_settings);
     if (!is_member_) {
       SP_RETURN_IF_ERROR(CheckMemory(options_.disks.size()));
+      if (!setup.erase) SP_RETURN_IF_ERROR(embed::CheckNewJournals(options_.disks));
       SP_RETURN_IF_ERROR(CreateKeyFile().status());
       setup.disks = options_.disks;
       setup.disk_key = options_.disk_key;

@@ -8,6 +8,7 @@
 #include "lib/appliance/appliance.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/base/reasons.h"
 #include "lib/embed/disks/disk_init.h"
 #include "lib/embed/disks/disk_key.h"
 #include "lib/embed/disks/drive_contents.h"
@@ -72,17 +73,21 @@ absl::StatusOr<embed::KnownDisks> Appliance::ListKnownDisks() {
   return known;
 }
 
-absl::Status Appliance::Prepare(const embed::AssignedDisk& disk, const embed::KnownDisks& known) {
+absl::Status Appliance::Prepare(const embed::AssignedDisk& disk, const embed::KnownDisks& known,
+                                bool dry_run) {
   embed::DiskInitOptions init{.path = disk.drive.path,
                               .disk = disk.id,
                               .cluster = cluster_.uuid,
                               .journal = disk.drive.journal,
                               .key = options_.disk_key,
-                              .recovery_key = options_.recovery_key};
+                              .recovery_key = options_.recovery_key,
+                              .can_force = false,
+                              .dry_run = dry_run};
   if (disk.is_blank) {
     if (!init.key.empty() && !known.recovery_key.empty()) init.recovery_key = known.recovery_key;
-    return embed::TakeInDrive(embed::DriveAction::kFormat, init);
+    return embed::AdviseErasing(embed::TakeInDrive(embed::DriveAction::kFormat, init));
   }
+  if (dry_run) return absl::OkStatus();  // What fails for a disk with data refuses no start.
   const embed::DriveAction action = embed::ActionForOwnDisk(disk.keys, init.key, init.recovery_key,
                                                             /*replaces_recovery_key=*/false);
   if (action == embed::DriveAction::kSetKey) SP_RETURN_IF_ERROR(CreateKeyFile().status());
@@ -90,8 +95,9 @@ absl::Status Appliance::Prepare(const embed::AssignedDisk& disk, const embed::Kn
   env::PosixEntropy entropy;
   const auto own = known.own.find(disk.id.value());
   const bool has_it = own != known.own.end() && embed::Overlap(own->second.journal, init.journal);
-  return init.journal.empty() || has_it ? absl::OkStatus()
-                                        : embed::SetDiskJournal(init, entropy, nullptr);
+  return init.journal.empty() || has_it
+             ? absl::OkStatus()
+             : embed::AdviseErasing(embed::SetDiskJournal(init, entropy, nullptr));
 }
 
 absl::StatusOr<std::vector<embed::AssignedDisk>> Appliance::PrepareDisks(bool is_new) {
@@ -113,6 +119,9 @@ absl::StatusOr<std::vector<embed::AssignedDisk>> Appliance::PrepareDisks(bool is
   SP_ASSIGN_OR_RETURN(std::vector<embed::AssignedDisk> disks,
                       embed::AssignDisks(drives, known, provisional_, *options_.log));
   SP_RETURN_IF_ERROR(CheckMemory(disks.size()));
+  for (const embed::AssignedDisk& disk : disks) {
+    SP_RETURN_IF_ERROR(Prepare(disk, known, /*dry_run=*/true));
+  }
   provisional_.clear();
   for (const embed::AssignedDisk& disk : disks) {
     const absl::Status status = Prepare(disk, known);
@@ -133,9 +142,10 @@ absl::Status Appliance::CheckOneOpens(const std::vector<embed::AssignedDisk>& di
     if (status.ok()) break;
   }
   if (status.ok()) return status;
-  return absl::PermissionDeniedError(absl::StrCat(
-      options_.disk_key.empty() ? "the disks are encrypted" : std::string(status.message()),
-      "; give the appliance its disk key, or its recovery key"));
+  return WithPayloadsOf(status, absl::PermissionDeniedError(absl::StrCat(
+                                    options_.disk_key.empty() ? "the disks are encrypted"
+                                                              : std::string(status.message()),
+                                    "; give the appliance its disk key, or its recovery key")));
 }
 
 absl::StatusOr<uint32_t> Appliance::AddDisk(const embed::HostDrive& drive,

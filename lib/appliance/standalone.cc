@@ -18,6 +18,7 @@
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
+#include "lib/base/reasons.h"
 #include "lib/embed/disks/disk_key.h"
 #include "lib/embed/metadata_store.h"
 #include "lib/env/posix/descriptor.h"
@@ -86,8 +87,10 @@ class Standalone final : public Appliance {
     SP_RETURN_IF_ERROR(StartMetadata());
     const auto disks = PrepareDisks(is_new);
     if (is_new && absl::IsAlreadyExists(disks.status())) {
-      return absl::AlreadyExistsError(absl::StrCat(
-          disks.status().message(), "; an appliance that has lost its directory can be recovered"));
+      return WithPayloadsOf(disks.status(),
+                            absl::AlreadyExistsError(absl::StrCat(
+                                disks.status().message(),
+                                "; an appliance that has lost its directory can be recovered")));
     }
     SP_RETURN_IF_ERROR(disks.status());
     SP_RETURN_IF_ERROR(CheckOneOpens(*disks));
@@ -153,7 +156,7 @@ class Standalone final : public Appliance {
     SP_RETURN_IF_ERROR(StartExporter(client));
     absl::Status status = exporter_->AwaitRegistered(Duration::Seconds(kRegisterSeconds));
     if (!absl::IsPermissionDenied(status)) return status;
-    return absl::PermissionDeniedError(absl::StrCat(file, ": ", status.message()));
+    return WithContext(file, status);
   }
 
   absl::StatusOr<std::unique_ptr<embed::NodeServer>> StartNode(const embed::AssignedDisk& disk) {

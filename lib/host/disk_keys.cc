@@ -12,6 +12,7 @@
 #include "absl/strings/str_split.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/base/reasons.h"
 #include "lib/embed/disks/disk_key.h"
 #include "lib/embed/disks/drive_contents.h"
 #include "lib/json/json.h"
@@ -194,8 +195,9 @@ absl::Status CheckDiskWouldOpen(const std::string& path, const std::string& sour
   const absl::Status opens =
       keys ? embed::UnsealDiskKey({{keys, keys}}, sources).status() : absl::OkStatus();
   if (opens.ok()) return opens;
-  return absl::FailedPreconditionError(
-      absl::StrCat("disk ", path, " would stay locked: ", opens.message()));
+  return About({kinds::kDrive, path},
+               WithPayloadsOf(opens, absl::FailedPreconditionError(absl::StrCat(
+                                         "disk ", path, " would stay locked: ", opens.message()))));
 }
 
 absl::Status UseDiskKey(const HostLayout& layout, const HostConfig& config,

@@ -104,8 +104,9 @@ absl::Status ReadContents(HostDisk& disk, const embed::ClusterUuid& cluster) {
     disk.keys = own->keys;
   }
   if (disk.verdict.kind != embed::DriveVerdict::Kind::kPart) return absl::OkStatus();
-  return BadDisk(disk.path,
-                 disk.verdict.Describe() + "; choose another range, or run 'disk erase' on that");
+  return disk.verdict.Explain(
+      disk.path, BadDisk(disk.path, disk.verdict.Describe() +
+                                        "; choose another range, or run 'disk erase' on that"));
 }
 
 }  // namespace

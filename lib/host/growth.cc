@@ -7,6 +7,7 @@
 #include "absl/strings/str_join.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/base/reasons.h"
 #include "lib/embed/disks/disk_key.h"
 #include "lib/host/activation.h"
 #include "lib/host/plan.h"
@@ -80,7 +81,8 @@ absl::Status AddHostDisk(const HostLayout& layout, const embed::HostDrive& drive
   const absl::Status placed = PlaceHostDisks(layout, config, {path});
   if (placed.ok() || added.ok()) return placed;
   // A node that is not running opens it when it starts.
-  return absl::UnavailableError(absl::StrCat(placed.message(), ": ", added.message()));
+  return WithPayloadsOf(
+      added, absl::UnavailableError(absl::StrCat(placed.message(), ": ", added.message())));
 }
 
 absl::Status PlaceHostDisks(const HostLayout& layout, const HostConfig& config,

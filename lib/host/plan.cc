@@ -446,13 +446,10 @@ absl::Status TakeEnrollment(const Host::Enrollment& enrollment, bool erase, Host
   for (size_t i = 0; i < plan.disks.size(); ++i) {
     const HostDisk& disk = plan.disks[i];
     if (erase || disk.verdict.is_blank() || disk.id == plan.disk_ids[i]) continue;
-    const absl::Status refusal = remedy::Advise(
-        About({kinds::kDrive, disk.path}, absl::AlreadyExistsError(absl::StrCat(
-                                              "disk ", disk.path, " ", disk.verdict.Describe()))),
+    return remedy::Advise(
+        disk.verdict.Explain(disk.path, absl::AlreadyExistsError(absl::StrCat(
+                                            "disk ", disk.path, " ", disk.verdict.Describe()))),
         ChooseOrErase(disk));
-    const bool is_others =
-        disk.verdict.kind == embed::DriveVerdict::Kind::kDisk && !disk.verdict.OwnDisk();
-    return is_others ? metadata::Because(kDiskOfOtherCluster, refusal) : refusal;
   }
   return absl::OkStatus();
 }

@@ -7,6 +7,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cerrno>
@@ -122,6 +123,11 @@ void Supervisor::CatchSignals() {
 bool Supervisor::is_signalled() { return has_signal; }
 
 absl::Status Supervisor::Start(const HostConfig& config) {
+  // A second call adds the node, if the first had no disks.
+  const auto is_node = [](const Child& child) { return child.program == kNodeProgram; };
+  if (!children_.empty() && !config.disks.empty() && std::ranges::none_of(children_, is_node)) {
+    return Spawn(*children_.insert(std::prev(children_.end()), Child{kNodeProgram}));
+  }
   auto lock = TryLockDaemons(layout_);
   if (!lock.ok() || *lock == nullptr) return lock.status();
   lock_ = *std::move(lock);

@@ -1,7 +1,9 @@
 #include "lib/kubernetes/drives.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
+#include <sstream>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -51,6 +53,42 @@ std::set<std::string> FindReplacements(const host::HostLayout& layout,
   return blank;
 }
 
+// The disks that the cluster had at the node's paths, as of a generation of its metadata.
+struct SeenDisks {
+  static std::string FileIn(const host::HostLayout& layout) { return layout.state + "/seen-disks"; }
+
+  static SeenDisks Load(const host::HostLayout& layout) {
+    SeenDisks seen;
+    std::istringstream text(ReadText(FileIn(layout)));
+    text >> seen.generation;
+    uint64_t store = 0;
+    for (std::string path; text >> store && text.ignore() && std::getline(text, path);) {
+      seen.stores[path] = store;
+    }
+    return seen;
+  }
+
+  absl::Status Save(const host::HostLayout& layout) const {
+    std::string text = absl::StrCat(generation);
+    for (const auto& [path, store] : stores) absl::StrAppend(&text, "\n", store, " ", path);
+    if (ReadText(FileIn(layout)) == text) return absl::OkStatus();
+    return env::WriteFileDurably(FileIn(layout), text + "\n");
+  }
+
+  uint64_t generation = 0;
+  std::map<std::string, uint64_t> stores;
+};
+
+// 0 if the drive has no disk, or does not answer.
+uint64_t StoreAt(const std::string& path) {
+  env::BackgroundCall<uint64_t> read([path] { return embed::DiskAt(path).id; });
+  return read.HasEnded(Duration::Seconds(5)) ? read.Take() : 0;
+}
+
+bool IsSamePath(const std::string& one, const std::string& other) {
+  return !one.empty() && host::ResolvedDiskPath(one) == host::ResolvedDiskPath(other);
+}
+
 }  // namespace
 
 absl::Status NoticeReplacedDrives(const host::HostLayout& layout, const host::HostConfig& config,
@@ -93,17 +131,72 @@ absl::Status DropForgottenDrives(const host::HostLayout& layout, rpc::AdminClien
   if (!host::PathExists(layout.activated())) return absl::OkStatus();
   SP_ASSIGN_OR_RETURN(host::HostConfig config, host::LoadHostConfig(layout));
   SP_ASSIGN_OR_RETURN(const DiskListAnswer list, admin.Ask(DiskListRequest(), kCallMs));
-  std::multiset<std::string> known;
+  SeenDisks before = SeenDisks::Load(layout), now;
+  if (list.generation() < before.generation) before.stores.clear();
+  now.generation = list.generation();
+  std::set<uint64_t> known;
+  std::vector<std::string> known_paths;
   for (const DiskInfo& info : list.disks()) {
-    if (info.disk().node() == config.id) known.insert(host::ResolvedDiskPath(info.device().path()));
+    known.insert(info.disk().store());
+    if (info.disk().node() != config.id) continue;
+    known_paths.push_back(info.device().path());
+    for (const std::string& path : config.disks) {
+      const bool is_better = info.disk().state() == Disk::UP || !now.stores.contains(path);
+      if (is_better && IsSamePath(info.device().path(), path))
+        now.stores[path] = info.disk().store();
+    }
   }
-  const size_t dropped = std::erase_if(config.disks, [&known](const std::string& path) {
-    return !known.contains(host::ResolvedDiskPath(path));
+  std::set<uint64_t> forgotten;
+  for (const auto& [path, store] : before.stores) {
+    if (!known.contains(store)) forgotten.insert(store);
+  }
+  if (!forgotten.empty()) {
+    SP_ASSIGN_OR_RETURN(const StatusAnswer status, admin.Ask(StatusRequest(), kCallMs));
+    if (std::ranges::count(status.findings(), "restoring", &Finding::kind) > 0)
+      return now.Save(layout);
+  }
+  std::vector<std::string> kept;
+  for (const std::string& path : config.disks) {
+    const auto seen = before.stores.find(path);
+    // Names pass between drives, so what a drive holds decides. If it cannot say, its path does,
+    // unless a disk without a path may come back there.
+    const uint64_t store = forgotten.empty() ? 0 : StoreAt(path);
+    const bool was_forgotten = seen != before.stores.end() && forgotten.contains(seen->second);
+    const bool is_free = !now.stores.contains(path) && std::ranges::count(known_paths, "") == 0;
+    if (store != 0 ? forgotten.contains(store) : was_forgotten && is_free) continue;
+    kept.push_back(path);
+    if (seen != before.stores.end() && store == 0) now.stores.insert(*seen);
+  }
+  if (kept.empty()) {  // Disks that were added by command take the place of the last one.
+    std::erase(known_paths, "");
+    kept = known_paths;
+  }
+  // The record stays until the drive can be dropped.
+  if (kept.empty()) return absl::OkStatus();
+  if (kept != config.disks) {
+    SP_RETURN_IF_ERROR(
+        host::ChangeHostSettings(layout, {{"STORPOOL_NODE_DISKS", absl::StrJoin(kept, ",")}}));
+  }
+  return now.Save(layout);
+}
+
+absl::Status StartWithoutForgottenDrives(const host::HostLayout& layout,
+                                         const host::HostConfig& config,
+                                         const std::vector<embed::HostDrive>& drives,
+                                         host::HostDaemons& daemons) {
+  if (SeenDisks::Load(layout).stores.empty()) return daemons.Start(config);
+  host::HostConfig without_node = config;
+  without_node.disks.clear();
+  without_node.witness = true;
+  SP_RETURN_IF_ERROR(daemons.Start(without_node));
+  const bool names_all = std::ranges::all_of(config.disks, [&drives](const std::string& path) {
+    return std::ranges::any_of(drives, [&](const auto& one) { return IsSamePath(one.path, path); });
   });
-  // A disk without a path of its own may come back at one of the others.
-  if (dropped == 0 || known.empty() || config.disks.size() != known.size()) return absl::OkStatus();
-  return host::ChangeHostSettings(layout,
-                                  {{"STORPOOL_NODE_DISKS", absl::StrJoin(config.disks, ",")}});
+  const auto admin = host::ConnectAsHost(layout, config);
+  for (int tries = names_all ? 1 : 6; tries > 0; --tries) {
+    if (DropForgottenDrives(layout, *admin).ok()) break;
+  }
+  return daemons.Start(config);  // The node reads its disks from the settings.
 }
 
 }  // namespace storpool::kubernetes

@@ -10,6 +10,7 @@
 #include "lib/embed/disks/drive_assignment.h"
 #include "lib/env/log_sink.h"
 #include "lib/host/layout.h"
+#include "lib/host/setup.h"
 
 namespace storpool::kubernetes {
 
@@ -27,7 +28,16 @@ absl::Status AddNewDrives(const host::HostLayout& layout, const host::HostConfig
                           const std::vector<embed::HostDrive>& drives, env::LogSink& log);
 
 // Takes the drives of forgotten disks out of the node's settings, or its next start would bring
-// them back. A host keeps its last drive, because without one it is no storage host.
+// them back. A disk counts as forgotten only if an earlier call has seen it in the cluster, and
+// metadata has not been restored since. A host keeps its last drive, because without one it is no
+// storage host.
 absl::Status DropForgottenDrives(const host::HostLayout& layout, rpc::AdminClient& admin);
+
+// Starts the node last, after a short wait for metadata to say which drives it is to drop: the pod
+// may have been killed before it saw that a disk was forgotten.
+absl::Status StartWithoutForgottenDrives(const host::HostLayout& layout,
+                                         const host::HostConfig& config,
+                                         const std::vector<embed::HostDrive>& drives,
+                                         host::HostDaemons& daemons);
 
 }  // namespace storpool::kubernetes

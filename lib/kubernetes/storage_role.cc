@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/base/reasons.h"
 #include "lib/env/posix/host.h"
 #include "lib/host/activation.h"
 #include "lib/host/network.h"
@@ -164,10 +165,12 @@ class StorageRole final : public Role {
         trial.witness ? absl::OkStatus() : host::SetUpHost(layout_, trial, daemons).status();
     is_blank_ = checked.ok();
     if (!rpc::HasReason(checked, host::kDiskOfOtherCluster)) return checked;
-    return absl::AlreadyExistsError(absl::StrCat(
-        InChartTerms(checked).message(),
-        ". But if it holds this installation's data, leave it: this node joins ",
-        "with it once the other storage pods run, if the value directory is as it was"));
+    return WithPayloadsOf(
+        checked,
+        absl::AlreadyExistsError(absl::StrCat(
+            InChartTerms(checked).message(),
+            ". But if it holds this installation's data, leave it: this node joins ",
+            "with it once the other storage pods run, if the value directory is as it was")));
   }
 
   absl::Status CheckCluster(const embed::ClusterFile& cluster,
@@ -188,14 +191,16 @@ class StorageRole final : public Role {
         CheckCluster(config.cluster, Report(embed::FormatUuid(config.cluster.uuid))));
     SP_RETURN_IF_ERROR(CheckNotRemoved(layout_, config));
     SP_RETURN_IF_ERROR(NoticeReplacedDrives(layout_, config, own_.drives));
-    if (env::HostOf(config.address) == ip_) return daemons.Start(config);
+    if (env::HostOf(config.address) == ip_) {
+      return StartWithoutForgottenDrives(layout_, config, own_.drives, daemons);
+    }
     const host::RenumberOptions renumber = {
         .address = ip_, .metadata = {}, .on_step = StepsTo(log_)};
     const absl::Status moved = host::RenumberHost(layout_, renumber, daemons).status();
     if (moved.ok()) return moved;
-    return absl::Status(moved.code(),
-                        absl::StrCat("'", layout_.Command("renumber address " + ip_),
-                                     "' fails in this pod: ", InChartTerms(moved).message()));
+    return WithContext(
+        absl::StrCat("'", layout_.Command("renumber address " + ip_), "' fails in this pod"),
+        InChartTerms(moved));
   }
 
   absl::Status Publish(rpc::AdminClient& admin, const host::HostConfig& config,
@@ -242,8 +247,9 @@ class StorageRole final : public Role {
       if (!own_.site.empty()) SP_RETURN_IF_ERROR(admin.Ask(site, kCallMs).status());
       has_place_ = true;
     }
-    SP_RETURN_IF_ERROR(AddNewDrives(layout_, config, own_.drives, log_));
-    return DropForgottenDrives(layout_, admin);
+    absl::Status status = AddNewDrives(layout_, config, own_.drives, log_);
+    status.Update(DropForgottenDrives(layout_, admin));
+    return status;
   }
 
   void Warn(const absl::Status& status) {

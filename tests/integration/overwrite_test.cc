@@ -19,6 +19,7 @@
 #include "cli/commands/run.h"
 #include "lib/appliance/appliance.h"
 #include "lib/base/check.h"
+#include "lib/base/reasons.h"
 #include "lib/chunkstore/format/journal.h"
 #include "lib/embed/disks/disk_init.h"
 #include "lib/embed/disks/disk_key.h"
@@ -28,6 +29,7 @@
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/host/growth.h"
 #include "lib/json/json.h"
+#include "lib/remedy/refusal.h"
 #include "lib/rpc/channel.h"
 #include "lib/server/config/settings.h"
 #include "tests/integration/bad_sector.h"
@@ -183,7 +185,7 @@ class OverwriteTest : public testing::TestWithParam<size_t> {
     const absl::Status done =
         host::SetUpHost(host::HostLayout::Of(NewPath()).value(), setup, daemons).status();
     EXPECT_EQ(rpc::HasReason(done, host::kDiskOfOtherCluster),
-              absl::StrContains(done.message(), "belongs to another cluster"));
+              absl::StrContains(done.message(), "another cluster"));
     return absl::IsCancelled(done) ? absl::OkStatus() : done;
   }
 
@@ -323,6 +325,66 @@ class OverwriteTest : public testing::TestWithParam<size_t> {
                                                   .disk = kServingDisk};
            WriteAt(path, 0, {reinterpret_cast<const char*>(&header), sizeof header});
          }},
+    };
+  }
+
+  // What another program has written over a forgotten disk or journal, and what only looks so.
+  std::vector<Content> Reused() {
+    using Change = std::function<void(std::string&)>;
+    const auto over = [this](bool is_journal, const std::string& key, const Change& change) {
+      return [=, this](std::string& path) {
+        Make({.path = is_journal ? "" : path,
+              .cluster = cluster_,
+              .journal = is_journal ? path : "",
+              .key = key});
+        change(path);
+      };
+    };
+    const Change swap = [](std::string& path) {
+      WriteAt(path, 0, std::string(4086, '\0') + "SWAPSPACE2");
+      WriteAt(path, 1024, {"\x01\0\0\0\xff\x3f", 6});
+    };
+    const Change guest = [](std::string& path) {
+      WriteAt(path, kMib, "\x0d\xd0\x01\xc0");
+    };  // VMFS
+    const Change raid = [](std::string& path) {
+      WriteAt(path, kDriveBytes - (64 << 10), "\xfc\x4e\x2b\xa9" + std::string(4092, 0));
+    };
+    const Change range = [](std::string& path) {
+      WritePartitionTable(path);
+      std::filesystem::resize_file(path, 2 * kDriveBytes);
+      path += "@64M+64M";
+    };
+    return {
+        {"a partition table over a disk", kForce, kForce, kForce,
+         over(false, "", WritePartitionTable)},
+        {"swap over a disk", kForce, kForce, kForce, over(false, "", swap)},
+        {"swap over an encrypted disk", kForce, kForce, kForce, over(false, key_, swap)},
+        {"swap over a journal", kForce, kForce, kForce, over(true, "", swap)},
+        {"swap over an encrypted journal", kForce, kForce, kForce, over(true, key_, swap)},
+        {"a RAID member over a disk", kForce, kForce, kForce, over(false, "", raid), true},
+        {"a range behind a partitioned disk", kForce, kForce, kNever, over(false, "", range)},
+        {"a guest's signature in a disk", kForce, kForce, kNothing, over(false, "", guest), true},
+        {"a guest's signature in a journal", kForce, kForce, kNothing, over(true, "", guest)},
+    };
+  }
+
+  std::vector<Content> LostHeaders() {
+    const auto journal = [this](const std::string& key, size_t lost_bytes, const char* range) {
+      return [=, this](std::string& path) {
+        Make({.cluster = kOtherCluster, .journal = path, .key = key});
+        WriteAt(path, 0, std::string(lost_bytes, '\0'));
+        if (*range != 0) std::filesystem::resize_file(path, 2 * kDriveBytes);
+        path += range;
+      };
+    };
+    return {
+        {"a journal without its first block", kForce, kForce, kForce, journal("", 4096, "")},
+        {"the same, encrypted", kForce, kForce, kForce, journal(key_, 4096, "")},
+        {"the same, without any mark", kForce, kForce, kForce, journal(key_, kMib, "")},
+        {"a range in the first", kNever, kNever, kNever, journal("", 4096, "@4M+64M")},
+        {"a range in the second", kNever, kNever, kNever, journal(key_, 4096, "@4M+64M")},
+        {"a range in the third", kForce, kForce, kNever, journal(key_, kMib, "@4M+64M")},
     };
   }
 
@@ -481,7 +543,8 @@ class OverwriteTest : public testing::TestWithParam<size_t> {
 // The parameter chooses a group of contents, so that the groups can run side by side.
 TEST_P(OverwriteTest, EveryContentWithEveryWay) {
   const std::vector<Way> ways[] = {Commands(), Refusers(), Calls()};
-  const std::vector<Content> groups[] = {BlankAndForeign(), Disks(), Journals(), Ranges()};
+  const std::vector<Content> groups[] = {BlankAndForeign(), Disks(),  Journals(),
+                                         Ranges(),          Reused(), LostHeaders()};
   for (const Content& content : groups[GetParam()]) {
     std::string sample = Blank();
     content.make(sample);
@@ -491,7 +554,29 @@ TEST_P(OverwriteTest, EveryContentWithEveryWay) {
   }
 }
 
-INSTANTIATE_TEST_SUITE_P(Groups, OverwriteTest, testing::Range<size_t>(0, 4));
+using ApplianceRefusalTest = OverwriteTest;
+
+TEST_F(ApplianceRefusalTest, ARefusedJournalChangesNoDriveAndSaysWhy) {
+  const std::string taken = Blank(), first = Blank(), second = Blank(), shared = Blank();
+  Make({.cluster = kOtherCluster, .journal = taken});
+  for (const std::string& journal : {taken, shared}) {
+    for (const bool is_host : {false, true}) {
+      appliance::ApplianceOptions options = OptionsOf({first, 0, shared});
+      options.disks.push_back({second, 0, journal});
+      const absl::Status status = is_host
+                                      ? appliance::Appliance::OpenHost(options, NewHost()).status()
+                                      : appliance::Appliance::Open(options).status();
+      EXPECT_EQ(ErrorObjects(status), (std::vector<NamedObject>{{kinds::kDrive, journal}}))
+          << status;
+      EXPECT_EQ(ErrorReason(status) == reasons::kDiskOfOtherCluster, journal == taken) << status;
+      EXPECT_EQ(remedy::RemediesOf(status).empty(), journal != taken) << status;
+      EXPECT_FALSE(absl::StrContains(status.message(), "force")) << status;
+      for (const std::string& path : {first, second, shared}) EXPECT_EQ(BytesOf(path).size(), 1u);
+    }
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(Groups, OverwriteTest, testing::Range<size_t>(0, 6));
 
 }  // namespace
 }  // namespace storpool::embed

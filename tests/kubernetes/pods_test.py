@@ -157,6 +157,20 @@ class PodsTest(unittest.TestCase):
         self.start(pod)
         self.assertEqual(disks(), [kept])
 
+    def test_a_replaced_disk_does_not_return_after_a_kill(self):
+        pod, others = self.pods[0], f"\\nnode2 drives=512M\\n{THIRD}"
+        pod.edits = {others: ",512M"}
+        self.start(pod)
+        kept, forgotten = self.ask("host list")[0]["disks"]
+        drive = pod.status / "new"
+        self.ask(f"disk init {drive} id 150 size 512M sparse")
+        self.ask(f"disk {forgotten} replace {drive}")
+        self.ask(f"disk {forgotten} remove")
+        self.ask(f"disk {forgotten} forget")
+        pod.kill()
+        self.start(pod)
+        self.assertEqual(self.ask("host list")[0]["disks"], [kept, 150])
+
     @only_if_long
     def test_any_order_makes_one_cluster(self):
         for order in (None, *itertools.permutations(range(3))):

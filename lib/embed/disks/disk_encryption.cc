@@ -7,10 +7,12 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/base/reasons.h"
 #include "lib/chunkstore/format/journal.h"
 #include "lib/chunkstore/format/superblock.h"
 #include "lib/env/encrypted_device.h"
 #include "lib/env/nvme/any_disk.h"
+#include "lib/env/posix/signatures.h"
 
 namespace storpool::embed {
 namespace {
@@ -69,7 +71,8 @@ absl::StatusOr<std::optional<UnlockedDisk>> UnlockDisk(env::PosixReactor& reacto
   if (!area.ok()) return area.status();
   const absl::StatusOr<env::XtsKey> key = UnsealDiskKey(*area, sources);
   if (key.ok()) return UnlockedDisk{*area, *key};
-  return absl::PermissionDeniedError(absl::StrCat("it is locked: ", key.status().message()));
+  return WithPayloadsOf(key.status(), absl::PermissionDeniedError(
+                                          absl::StrCat("it is locked: ", key.status().message())));
 }
 
 absl::Status MarkAsJournal(env::PosixReactor& reactor, env::Device& flash,
@@ -83,8 +86,10 @@ absl::Status MarkAsJournal(env::PosixReactor& reactor, env::Device& flash,
       .segments = {},
       .cluster = disk.cluster};
   const Buffer copy = reactor.pool().Allocate(chunkstore::kJournalCopyBytes);
-  SP_RETURN_IF_ERROR(RunRequest(reactor, flash, env::DeviceIo::Op::kWrite, 0,
-                                chunkstore::EncodeJournalTable(marker, copy.span())));
+  for (const uint64_t at : {0u, chunkstore::kJournalCopyBytes}) {
+    SP_RETURN_IF_ERROR(RunRequest(reactor, flash, env::DeviceIo::Op::kWrite, at,
+                                  chunkstore::EncodeJournalTable(marker, copy.span())));
+  }
   return FlushDrive(reactor, flash);
 }
 
@@ -116,6 +121,14 @@ absl::Status OverwriteHeaders(env::PosixReactor& reactor, env::Device& device,
     return RunRequest(reactor, device, env::DeviceIo::Op::kWrite, at,
                       zeroes.span().first(size_bytes));
   };
+  // A signature that stayed would make the new contents look overwritten.
+  const uint64_t sector_bytes = device.info().logical_sector_bytes;
+  const uint64_t end = device.info().size_bytes / sector_bytes * sector_bytes;
+  for (uint64_t at = 0; !contents.foreign.empty() && at < end; at += zeroes.size()) {
+    if (at < env::kSignatureAreaBytes || at + zeroes.size() + env::kSignatureAreaBytes > end) {
+      SP_RETURN_IF_ERROR(zero(at, std::min<uint64_t>(zeroes.size(), end - at)));
+    }
+  }
   for (const Occupant& one : contents.occupants) {
     if (one.offset_bytes < contents.place.offset_bytes || one.size_bytes < zeroes.size()) continue;
     const uint64_t begin = one.offset_bytes - contents.place.offset_bytes;

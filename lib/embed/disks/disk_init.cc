@@ -47,7 +47,8 @@ std::string WhatIsThere(const DriveVerdict& verdict) {
   }
   return absl::StrCat("is ", named->is_encrypted ? "an encrypted disk, " : "", "disk ", named->disk,
                       verdict.OwnDisk() ? " of this cluster"
-                                        : " of another cluster, " + FormatUuid(*named->cluster),
+                                        : " of another cluster, " +
+                                              FormatUuid(named->cluster.value_or(ClusterUuid())),
                       " already");
 }
 
@@ -135,28 +136,36 @@ class Target {
     // Before the open, because a PCI drive cannot be open as a whole and as a range at once.
     if (is_new && !made_) verdict_ = Judge(ReadDriveContents(*place), options_.cluster);
     auto device = env::nvme::OpenAnyDevice(reactor, options_.path);
-    if (device.ok()) device_ = *std::move(device);
-    return device.status();
+    if (!device.ok()) return device.status();
+    device_ = *std::move(device);
+    return absl::OkStatus();
   }
   // What begins with the place is replaced as a whole, even if it is larger.
   absl::Status CheckUnused() const {
     if (verdict_.kind == DriveVerdict::Kind::kPart) {
-      return About(
-          {kinds::kDrive, options_.path},
+      return verdict_.Explain(
+          options_.path,
           absl::AlreadyExistsError(absl::StrCat(
               Named(options_), " overlaps ",
               contents().Describe(*contents().Cut(), options_.cluster),
-              "; choose another range, or erase that one first with 'storpoolctl disk erase'")));
+              contents().foreign.empty() ? "" : ", and ", contents().foreign,
+              options_.can_force
+                  ? "; choose another range, or erase that one first with 'storpoolctl disk erase'"
+                  : "")));
     }
     if (verdict_.is_blank() || options_.force) return absl::OkStatus();
     if (verdict_.kind == DriveVerdict::Kind::kUnreadable) return verdict_.fault;
-    return About({kinds::kDrive, options_.path},
-                 absl::AlreadyExistsError(absl::StrCat(
-                     Named(options_), " ", WhatIsThere(verdict_),
-                     "; choose another one, or add \"force yes\" to destroy that data")));
+    return verdict_.Explain(
+        options_.path,
+        absl::AlreadyExistsError(absl::StrCat(
+            Named(options_), " ", WhatIsThere(verdict_),
+            options_.can_force ? "; choose another one, or add \"force yes\" to destroy that data"
+                               : "")));
   }
   const DriveContents& contents() const { return verdict_.contents; }
-  bool holds_several() const { return contents().occupants.size() > 1; }
+  bool holds_several() const {
+    return contents().occupants.size() > 1 || contents().is_overwritten;
+  }
   // What follows goes through the cipher.
   void Encrypt(env::PosixReactor& reactor, std::unique_ptr<env::SectorCipher> cipher) {
     encrypted_ =
@@ -171,7 +180,14 @@ class Target {
   absl::Status RemoveFormerContents(env::PosixReactor& reactor) const {
     WarnOfLoss();
     const bool has_remains = encrypted_ && contents().has_journal_remains;
-    if (made_ || !(options_.force || has_remains)) return absl::OkStatus();
+    if (made_) return absl::OkStatus();
+    if (!options_.force && !has_remains) {
+      // Without its marks, an encrypted journal is recognized by the zeroes behind its tables.
+      constexpr uint64_t kTablesEnd =
+          env::kKeyAreaBytes + 2 * uint64_t{chunkstore::kJournalCopyBytes};
+      const bool is_journal = options_.path == options_.journal;
+      return encrypted_ && is_journal ? Overwrite(reactor, *device_, kTablesEnd) : absl::OkStatus();
+    }
     SP_RETURN_IF_ERROR(OverwriteHeaders(reactor, *device_, contents()));
     if (encrypted_ == nullptr && !AwaitKeyArea(reactor, *device_).ok()) return absl::OkStatus();
     return encrypted_ == nullptr ? Overwrite(reactor, *device_, env::kKeyAreaBytes)
@@ -285,6 +301,13 @@ absl::StatusOr<Unlocked> DrawKeys(const DiskInitOptions& options, StoreId store,
 absl::Status RemoveJournal(env::PosixReactor& reactor, const Target& disk, const std::string& path,
                            const Unlocked& keys, const DiskInitOptions& options,
                            const JournalProgress& progress) {
+  const auto there = ReadDriveContents(PlaceOf(path), DriveSearch::kOverStart);
+  if (there.ok() && there->is_overwritten && !options.force) {
+    return About({kinds::kDrive, path},
+                 absl::AlreadyExistsError(absl::StrCat(
+                     "disk ", disk.path(), ": its journal ", path, " ", there->foreign,
+                     options.can_force ? "; add \"force yes\" to destroy that data" : "")));
+  }
   Target flash({.path = path});
   if (const absl::Status opened = OpenJournalDevice(reactor, flash, keys, /*is_new=*/false);
       !opened.ok()) {
@@ -302,6 +325,7 @@ absl::Status RemoveJournal(env::PosixReactor& reactor, const Target& disk, const
         "disk ", disk.path(), ": ", FormatSize(removal.unreadable_bytes), " of its journal ", path,
         " cannot be read; 'storpool_disk verify ", disk.path(), "' lists the damaged blocks");
     constexpr char kRepair[] = "'disk ID scrub start' repairs those that have other copies";
+    if (!options.can_force) return absl::DataLossError(loss + "; the journal stays");
     if (!options.force) {
       return absl::DataLossError(absl::StrCat(
           loss, "; the journal stays; \"force yes\" goes on without them, and then ", kRepair));
@@ -346,10 +370,11 @@ absl::StatusOr<InitializedDisk> InitDisk(const DiskInitOptions& options, env::En
     SP_RETURN_IF_ERROR(flash.CheckUnused());
     SP_RETURN_IF_ERROR(CheckJournalFits(disk, flash));
   }
-  // Otherwise Format refuses it, and says why.
-  if (chunkstore::Superblock fits; chunkstore::ChooseGeometry(disk.device().info(), &fits).ok()) {
-    SP_RETURN_IF_ERROR(disk.RemoveFormerContents(reactor));
-  }
+  chunkstore::Superblock fits;
+  SP_RETURN_IF_ERROR(
+      AboutDisk(options.path, chunkstore::ChooseGeometry(disk.device().info(), &fits)));
+  if (options.dry_run) return InitializedDisk{};
+  SP_RETURN_IF_ERROR(disk.RemoveFormerContents(reactor));
   SP_RETURN_IF_ERROR(Format(disk.device(), reactor, options, store));
   if (has_journal) {
     SP_RETURN_IF_ERROR(flash.RemoveFormerContents(reactor));
@@ -389,7 +414,9 @@ absl::Status SetDiskJournal(const DiskInitOptions& options, env::Entropy& entrop
   }
   // An interrupted command may have left it.
   const Occupant* left = flash.contents().Only();
-  if (!left || !left->IsJournalOf(identity.store.value())) SP_RETURN_IF_ERROR(flash.CheckUnused());
+  if (!left || !left->IsJournalOf(identity.store.value()) || !flash.contents().foreign.empty()) {
+    SP_RETURN_IF_ERROR(flash.CheckUnused());
+  }
   SP_RETURN_IF_ERROR(AddJournal(reactor, disk, flash, 0, /*only_check=*/true));
   if (!former.empty()) {
     SP_RETURN_IF_ERROR(RemoveJournal(reactor, disk, former, keys, options, progress));

@@ -33,6 +33,8 @@ struct DiskInitOptions {
   std::function<void(uint64_t done_bytes, uint64_t all_bytes)> erase_progress = {};
   // Told what `force` destroys or loses, and what could not be cleaned up.
   std::function<void(const std::string& text)> warn = {};
+  bool can_force = true;  // false: the caller offers no `force`, so no message advises it
+  bool dry_run = false;   // InitDisk only checks
 };
 
 struct InitializedDisk {

@@ -294,6 +294,25 @@ TEST_F(SharedDrive, WhatAnOlderReleaseLeftOfAJournalIsErased) {
   EXPECT_EQ(BytesOf(drive_).find(remains), std::string::npos);
 }
 
+TEST_F(SharedDrive, WhatWasErasedOrRemovedIsBlank) {
+  const std::string disk = drive_ + "@32M+64M", journal = drive_ + "@96M+64M";
+  ASSERT_EQ(SetDiskJournal({.path = disk, .force = true, .journal = journal, .key = key_}, entropy_,
+                           nullptr),
+            absl::OkStatus());
+  ASSERT_EQ(RemoveDiskJournal(disk, nullptr, key_).status(), absl::OkStatus());
+  ASSERT_EQ(Erase(disk, false), absl::OkStatus());
+  for (const std::string& place : {disk, journal}) EXPECT_EQ(InitAt(place), absl::OkStatus());
+}
+
+TEST_F(DiskInit, FormattingByForceLeavesNoSignature) {
+  const std::string drive = EmptyDrive(kSize);
+  WriteAt(drive, 1 << 20, "\x0d\xd0\x01\xc0");  // VMFS
+  ASSERT_NE(ReadDriveContents({drive}).value().foreign, "");
+  ASSERT_EQ(InitAt(drive, /*force=*/true), absl::OkStatus());
+  WriteAt(drive, 0, "damaged.");
+  EXPECT_EQ(ReadDriveContents({drive}).value().foreign, "");
+}
+
 TEST_F(DiskInit, ForeignDataIsNeverErased) {
   const std::string drive = EmptyDrive(kSize);
   WriteAt(drive, 0, "notes");

@@ -15,15 +15,15 @@
 #include "lib/embed/disks/drive_verdict.h"
 #include "lib/env/posix/descriptor.h"
 #include "lib/env/posix/disk_file.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::embed {
 namespace {
 
-absl::Status Occupied(const std::string& path, const std::string& how) {
-  return About(
-      {kinds::kDrive, path},
-      absl::AlreadyExistsError(absl::StrCat(
-          "disk ", path, " ", how, "; choose another disk, or erase this one if its data can go")));
+absl::Status Occupied(const std::string& path, const std::string& how,
+                      const DriveVerdict& verdict = {}, const char* role = "disk ") {
+  return AdviseErasing(
+      verdict.Explain(path, absl::AlreadyExistsError(absl::StrCat(role, path, " ", how))));
 }
 
 absl::StatusOr<AssignedDisk> Inspect(const HostDrive& drive, const ClusterUuid& cluster,
@@ -38,7 +38,7 @@ absl::StatusOr<AssignedDisk> Inspect(const HostDrive& drive, const ClusterUuid& 
   SP_ASSIGN_OR_RETURN(const DriveVerdict verdict, JudgeDrive(path, cluster));
   SP_RETURN_IF_ERROR(AboutDisk(path, verdict.fault));
   const Occupant* own = verdict.OwnDisk();
-  if (!own && !verdict.is_blank()) return Occupied(path, verdict.Describe());
+  if (!own && !verdict.is_blank()) return Occupied(path, verdict.Describe(), verdict);
   if (!own && drive.is_own_only) return absl::NotFoundError("disk " + path + " is blank now");
   SP_RETURN_IF_ERROR(CreateMissingFile(drive.journal, drive.journal_create_bytes, created));
   if (!own) return AssignedDisk{drive, {}, {}, /*is_blank=*/true};
@@ -59,10 +59,24 @@ bool IsSuperseded(const AssignedDisk& disk, const std::vector<AssignedDisk>& all
          std::ranges::count(all, StoreId(own->second.store), &AssignedDisk::store) > 0;
 }
 
+absl::Status CheckJournalApart(const HostDrive& drive, const HostDrive& other) {
+  for (const std::string& place : {other.path, other.journal}) {
+    if (drive.journal.empty() || place.empty() || !Overlap(drive.journal, place)) continue;
+    return About({kinds::kDrive, drive.journal},
+                 absl::InvalidArgumentError(absl::StrCat("journal ", drive.journal, " overlaps ",
+                                                         place, "; give each its own range")));
+  }
+  return absl::OkStatus();
+}
+
 absl::Status CheckDistinct(const std::vector<AssignedDisk>& disks) {
   for (auto disk = disks.begin(); disk != disks.end(); ++disk) {
     for (auto other = disks.begin(); other != disk; ++other) {
       const bool is_copy = !disk->is_blank && !other->is_blank && disk->id == other->id;
+      if (disk->is_blank || other->is_blank) {
+        SP_RETURN_IF_ERROR(CheckJournalApart(disk->drive, other->drive));
+        SP_RETURN_IF_ERROR(CheckJournalApart(other->drive, disk->drive));
+      }
       if (!is_copy && !Overlap(disk->drive.path, other->drive.path)) continue;
       return absl::InvalidArgumentError(
           absl::StrCat(other->drive.path, " and ", disk->drive.path,
@@ -158,6 +172,28 @@ absl::StatusOr<std::vector<AssignedDisk>> AssignDisks(const std::vector<HostDriv
     log.Log(env::LogLevel::kWarning, "appliance", absl::StrCat("starting without disk ", id));
   }
   return assigned;
+}
+
+absl::Status CheckNewJournals(const std::vector<HostDrive>& drives) {
+  for (const HostDrive& drive : drives) {
+    if (drive.journal.empty() || DiskAt(drive.path).id != 0) continue;
+    for (const HostDrive& other : drives) {
+      SP_RETURN_IF_ERROR(
+          CheckJournalApart(drive, &other == &drive ? HostDrive{drive.path} : other));
+    }
+    const DriveVerdict verdict = Judge(ReadDriveContents(PlaceOf(drive.journal)), {});
+    if (verdict.contents.is_blank()) continue;  // also if it is yet to be created
+    return Occupied(drive.journal, verdict.Describe(), verdict, "journal ");
+  }
+  return absl::OkStatus();
+}
+
+absl::Status AdviseErasing(const absl::Status& status) {
+  const std::vector<NamedObject> drives = ErrorObjects(status);
+  if (!absl::IsAlreadyExists(status) || drives.empty()) return status;
+  return remedy::Advise(status,
+                        remedy::Option("choose another disk, or erase this one if its data can go",
+                                       {"erase", drives.front().name}));
 }
 
 absl::StatusOr<AssignedDisk> AssignDisk(const HostDrive& drive, const KnownDisks& known) {

@@ -63,7 +63,11 @@ absl::StatusOr<std::vector<AssignedDisk>> AssignDisks(const std::vector<HostDriv
                                                       const KnownDisks& known,
                                                       std::vector<std::string>& created,
                                                       env::LogSink& log);
-// The same for one more drive, which must be usable. A refusal leaves no file.
+// For a host that is about to be set up: refuses the journals of new disks that hold data.
+absl::Status CheckNewJournals(const std::vector<HostDrive>& drives);
+// Adds the remedy to the refusal of a drive that holds data. Leaves any other status as it is.
+absl::Status AdviseErasing(const absl::Status& status);
+// Like AssignDisks for one more drive, which must be usable. A refusal leaves no file.
 absl::StatusOr<AssignedDisk> AssignDisk(const HostDrive& drive, const KnownDisks& known);
 
 }  // namespace storpool::embed

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <bitset>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
@@ -18,9 +19,11 @@
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
+#include "lib/base/reasons.h"
 #include "lib/chunkstore/format/journal.h"
 #include "lib/chunkstore/format/key_header.h"
 #include "lib/chunkstore/format/superblock.h"
+#include "lib/env/encrypted_device.h"
 #include "lib/env/nvme/any_disk.h"
 #include "lib/env/posix/descriptor.h"
 #include "lib/env/posix/signatures.h"
@@ -44,6 +47,8 @@ struct Extent {
 std::span<const uint8_t> BytesOf(const std::string& text) {
   return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
 }
+
+bool IsZero(std::string_view bytes) { return bytes.find_first_not_of('\0') == std::string::npos; }
 
 // The newer intact copy of the key header.
 std::optional<chunkstore::KeyHeader> KeysAt(const Drive& drive, uint64_t offset_bytes,
@@ -73,7 +78,8 @@ std::optional<Occupant> HeaderAt(const Drive& drive, uint64_t offset_bytes) {
                     .id = journal.id,
                     .cluster = chunkstore::ClusterOfJournal(BytesOf(table)),
                     .size_bytes = std::min(journal.size_bytes(), drive.info.size_bytes),
-                    .spare_bytes = std::max<uint64_t>(journal.segment_bytes, 2 * kMib)};
+                    .spare_bytes = std::max<uint64_t>(journal.segment_bytes, 2 * kMib),
+                    .has_plain_data = journal.generation != 0};
   }
   chunkstore::Superblock superblock;
   const absl::Status decoded = chunkstore::DecodeSuperblock(BytesOf(*block), &superblock);
@@ -83,6 +89,7 @@ std::optional<Occupant> HeaderAt(const Drive& drive, uint64_t offset_bytes) {
   disk.is_encrypted = superblock.extension.features == chunkstore::SuperblockExtension::kEncrypted;
   if (disk.is_encrypted) disk.keys = KeysAt(drive, offset_bytes, superblock.store);
   if (disk.keys) disk.fault = absl::OkStatus();
+  disk.has_plain_data = !disk.is_encrypted;
   disk.id = superblock.store;
   std::ranges::copy(superblock.cluster, disk.cluster.emplace().begin());
   if (decoded.ok() && superblock.has_journal()) disk.journal = superblock.journal.path();
@@ -91,19 +98,59 @@ std::optional<Occupant> HeaderAt(const Drive& drive, uint64_t offset_bytes) {
   return disk;
 }
 
-// What begins where the range does. If its first header is damaged, the second one tells.
+// In 4 KiB of ciphertext, nearly every value of a byte occurs.
+bool IsCiphertext(std::string_view block) {
+  std::bitset<256> seen;
+  for (const char byte : block) seen.set(static_cast<uint8_t>(byte));
+  return seen.count() >= 250;
+}
+
+// How many blocks of ciphertext begin the 64 KiB at that offset. 0 unless only zeroes follow them.
+size_t CiphertextBlocksAt(const Drive& drive, uint64_t at) {
+  constexpr uint64_t kBytes = chunkstore::kJournalCopyBytes;
+  if (!IsZero(drive.read(at + kBytes - kBlockBytes, kBlockBytes).value_or("unreadable")) ||
+      !IsCiphertext(drive.read(at, kBlockBytes).value_or(""))) {
+    return 0;
+  }
+  const std::string bytes = drive.read(at, kBytes).value_or("");
+  std::string_view rest = bytes;
+  while (IsCiphertext(rest.substr(0, kBlockBytes))) rest.remove_prefix(kBlockBytes);
+  return IsZero(rest) ? (bytes.size() - rest.size()) / kBlockBytes : 0;
+}
+
+// An encrypted journal opens without its marks, so its two equally long tables must tell. A removed
+// journal has no zeroes between them.
+bool HasEncryptedTables(const Drive& drive, uint64_t offset_bytes) {
+  const uint64_t at = offset_bytes + env::kKeyAreaBytes;
+  const size_t blocks = CiphertextBlocksAt(drive, at);
+  return blocks > 0 && blocks == CiphertextBlocksAt(drive, at + chunkstore::kJournalCopyBytes);
+}
+
+// What begins there, but for its offset. If its first header is damaged, what follows it tells.
+std::optional<Occupant> OccupantAt(const Drive& drive, uint64_t offset_bytes) {
+  const auto header = [&](uint64_t at) { return HeaderAt(drive, offset_bytes + at); };
+  std::optional<Occupant> first = header(0);
+  if (first && first->size_bytes != 0) return first;
+  // A third copy shows that an encrypted disk begins at the second.
+  auto keys = header(chunkstore::kKeyHeaderOffsets[1]);
+  if (keys && keys->is_encrypted && !header(2 * chunkstore::kKeyHeaderOffsets[1])) return keys;
+  auto journal = header(chunkstore::kJournalCopyBytes);
+  if (journal && journal->is_journal) return journal;
+  if (first || !HasEncryptedTables(drive, offset_bytes)) return first;
+  return Occupant{.is_journal = true, .is_unmarked = true};
+}
+
+// What begins where the range does. There a disk's last header tells, too.
 std::optional<Occupant> OccupantAtStart(const Drive& drive, Extent range) {
   const uint64_t size_bytes = range.end - range.begin;
   std::optional<Occupant> found = HeaderAt(drive, range.begin);
   if (!found || found->size_bytes == 0) {
     if (size_bytes < 2 * kMib) return std::nullopt;
-    const auto header = [&](uint64_t at) { return HeaderAt(drive, range.begin + at); };
-    const auto journal = header(chunkstore::kJournalCopyBytes);
-    if (journal && journal->is_journal) found = journal;
-    // An encrypted disk may have grown. A third copy shows that it begins at the second.
-    const auto keys = header(chunkstore::kKeyHeaderOffsets[1]);
-    if (keys && keys->is_encrypted && !header(2 * chunkstore::kKeyHeaderOffsets[1])) found = keys;
-    const auto last = header(chunkstore::SuperblockOffset(size_bytes, 1));
+    found = OccupantAt(drive, range.begin);
+    const uint64_t last_at = range.begin + chunkstore::SuperblockOffset(size_bytes, 1);
+    // An erased encrypted disk can begin like a journal, but has its last header as ciphertext.
+    if (found && found->is_unmarked && CiphertextBlocksAt(drive, last_at) == 1) found.reset();
+    const auto last = HeaderAt(drive, last_at);
     if (last && !last->is_journal &&
         (last->id == 0 ? !found : size_bytes - last->size_bytes < kBlockBytes)) {
       found = last;
@@ -134,6 +181,14 @@ std::vector<Occupant> FindOccupants(const Drive& drive, Extent range) {
   std::set<uint64_t> boundaries = LikelyBoundaries(range.begin, drive.info.size_bytes);
   boundaries.insert({range.begin, range.end, drive.info.size_bytes});
   uint64_t taken_until = 0;
+  const auto add = [&found](const Occupant& next) {
+    if (!found.empty() && found.back().is_unmarked) {
+      Occupant& last = found.back();
+      last.size_bytes = next.offset_bytes - std::min(next.offset_bytes, last.offset_bytes);
+      if (last.size_bytes == 0) found.pop_back();
+    }
+    found.push_back(next);
+  };
   while (!boundaries.empty()) {
     const uint64_t at = boundaries.extract(boundaries.begin()).value();
     // The last superblock of a disk that was overwritten in part says nothing.
@@ -142,16 +197,22 @@ std::vector<Occupant> FindOccupants(const Drive& drive, Extent range) {
     if (one && one->id != 0 && !one->is_journal && one->size_bytes <= at - taken_until &&
         at - one->size_bytes < range.end) {
       one->offset_bytes = at - one->size_bytes;
-      found.push_back(*one);
+      add(*one);
       taken_until = at;
     }
-    one = at == range.begin ? OccupantAtStart(drive, range) : HeaderAt(drive, at);
+    one = at == range.begin ? OccupantAtStart(drive, range) : OccupantAt(drive, at);
+    if (one && one->is_unmarked && at < range.end) {
+      one->offset_bytes = at;
+      one->size_bytes = range.end - at;
+      add(*one);
+      continue;
+    }
     if (!one || one->size_bytes == 0) continue;
     if (at >= range.end) break;
     one->offset_bytes = at;
     one->size_bytes = std::min(one->size_bytes, drive.info.size_bytes - at);
     taken_until = at + one->size_bytes;
-    if (taken_until > range.begin) found.push_back(*one);
+    add(*one);
     if (taken_until >= range.end) break;
     // Skip its contents. The next one usually follows without a gap.
     boundaries.erase(boundaries.begin(), boundaries.lower_bound(taken_until));
@@ -159,6 +220,8 @@ std::vector<Occupant> FindOccupants(const Drive& drive, Extent range) {
       boundaries.insert(chunkstore::RoundUp(taken_until, kMib) + gap);
     }
   }
+  std::erase_if(
+      found, [&](const Occupant& one) { return one.offset_bytes + one.size_bytes <= range.begin; });
   return found;
 }
 
@@ -176,34 +239,109 @@ bool HasJournalRemains(const Drive& drive, Extent range) {
   return false;
 }
 
-bool IsZero(const std::string& bytes) { return bytes.find_first_not_of('\0') == std::string::npos; }
+// The two ends of an extent, which have all signatures.
+class Ends {
+ public:
+  // With `skips_faults`, what cannot be read counts as zeroes.
+  static absl::StatusOr<Ends> Read(const Drive& drive, Extent extent, bool skips_faults) {
+    const uint64_t size_bytes = std::min(env::kSignatureAreaBytes, extent.end - extent.begin);
+    Ends ends;
+    ends.info_ = drive.info;
+    ends.info_.size_bytes = extent.end - extent.begin;
+    for (const uint64_t at : {extent.begin, extent.end - size_bytes}) {
+      const absl::StatusOr<std::string> read = drive.read(at, size_bytes);
+      if (!read.ok() && !skips_faults) return read.status();
+      std::string& bytes = ends.parts_.emplace_back(at, read.value_or("")).second;
+      while (bytes.size() < size_bytes) {
+        const uint64_t piece = std::min<uint64_t>(kBlockBytes, size_bytes - bytes.size());
+        bytes += drive.read(at + bytes.size(), piece).value_or(std::string(piece, '\0'));
+      }
+    }
+    return ends;
+  }
 
-absl::StatusOr<std::string> SignatureOf(const Drive& drive, Extent extent) {
-  env::DeviceInfo info = drive.info;
-  info.size_bytes = extent.end - extent.begin;
-  const uint64_t area_bytes = std::min(env::kSignatureAreaBytes, info.size_bytes);
-  const absl::StatusOr<std::string> head = drive.read(extent.begin, area_bytes);
-  if (!head.ok()) return head.status();
-  const absl::StatusOr<std::string> tail = drive.read(extent.end - area_bytes, area_bytes);
-  if (!tail.ok()) return tail.status();
-  return env::DescribeSignature(info, *head, *tail);
+  void Hide(Extent hidden) {
+    for (auto& [at, bytes] : parts_) {
+      const uint64_t begin = std::max(hidden.begin, at);
+      const uint64_t end = std::min<uint64_t>(hidden.end, at + bytes.size());
+      if (begin < end) std::memset(&bytes[begin - at], 0, end - begin);
+    }
+  }
+
+  absl::StatusOr<std::string> Signature() const {
+    return env::DescribeSignature(info_, parts_[0].second, parts_[1].second);
+  }
+
+ private:
+  env::DeviceInfo info_;
+  std::vector<std::pair<uint64_t, std::string>> parts_;  // with their offsets
+};
+
+// Where a signature may be that of a guest. The first sector of a segment is its header.
+Extent GuestDataOf(const Occupant& one) {
+  if (!one.has_plain_data || one.size_bytes < kMib) return {};
+  const uint64_t at = one.offset_bytes;
+  if (one.is_journal)
+    return {at + 2 * uint64_t{chunkstore::kJournalCopyBytes}, at + one.size_bytes};
+  return {at + chunkstore::kAreaBytes + 512, at + chunkstore::SuperblockOffset(one.size_bytes, 1)};
 }
 
-absl::StatusOr<std::string> FindForeignData(const Drive& drive, const env::DiskPlace& place,
-                                            Extent range, bool is_ours) {
-  // If the drive starts with one of our disks, any signature is stale or a guest's data.
-  if (place.is_range() && !HeaderAt(drive, 0)) {
-    const absl::StatusOr<std::string> around = SignatureOf(drive, {0, drive.info.size_bytes});
-    if (!around.ok()) return around.status();
-    if (!around->empty()) return absl::StrCat("is part of ", place.path, ", which holds ", *around);
+bool HasHeader(const Drive& drive, const Occupant& one, uint64_t at) {
+  const std::optional<Occupant> header = HeaderAt(drive, one.offset_bytes + at);
+  return header && header->id == one.id;
+}
+
+// Only both headers show that what lies between or behind them is still the occupant's.
+void HideGuestData(const Drive& drive, const std::vector<Occupant>& occupants, Ends& ends) {
+  for (const Occupant& one : occupants) {
+    const Extent data = GuestDataOf(one);
+    if (data.end == 0 || !HasHeader(drive, one, 0)) continue;
+    const uint64_t second =
+        one.is_journal ? chunkstore::kJournalCopyBytes : data.end - one.offset_bytes;
+    if (HasHeader(drive, one, second)) ends.Hide(data);
   }
-  const absl::StatusOr<std::string> inside = SignatureOf(drive, range);
-  if (!inside.ok()) return inside.status();
-  if (!inside->empty()) return "is not empty: it holds " + *inside;
-  if (is_ours) return "";
-  const auto first = drive.read(range.begin, std::min(kMib, range.end - range.begin));
-  if (!first.ok()) return first.status();
-  return IsZero(*first) ? "" : "is not empty: it holds unknown data";
+}
+
+absl::Status FindForeignDataInside(const Drive& drive, Extent range, DriveContents& contents) {
+  std::vector<Occupant>& occupants = contents.occupants;
+  SP_ASSIGN_OR_RETURN(Ends ends, Ends::Read(drive, range, /*skips_faults=*/!occupants.empty()));
+  HideGuestData(drive, occupants, ends);
+  SP_ASSIGN_OR_RETURN(const std::string signature, ends.Signature());
+  if (!signature.empty()) contents.foreign = "is not empty: it holds " + signature;
+  if (occupants.empty()) return absl::OkStatus();
+  const Occupant& first = occupants.front();
+  if (first.is_unmarked && first.offset_bytes < range.begin) {  // It may end before the range.
+    absl::StrAppend(&contents.foreign, signature.empty() ? "" : ", and ", "may be part of ",
+                    contents.Describe(first));
+    occupants.erase(occupants.begin());
+    return absl::OkStatus();
+  }
+  if (signature.empty() || first.offset_bytes != range.begin) return absl::OkStatus();
+  // Releases up to 0.2.0 leave signatures when they format by force, but none in the first block.
+  ends.Hide(GuestDataOf(first));
+  SP_ASSIGN_OR_RETURN(const std::string of_no_guest, ends.Signature());
+  ends.Hide({range.begin, range.begin + chunkstore::kSuperblockBytes});
+  SP_ASSIGN_OR_RETURN(const std::string maybe_older, ends.Signature());
+  contents.is_overwritten =
+      !of_no_guest.empty() && (of_no_guest != maybe_older || !HasHeader(drive, first, 0));
+  return absl::OkStatus();
+}
+
+// For a range: what the drive holds as a whole.
+absl::Status FindForeignDataAround(const Drive& drive, DriveContents& contents) {
+  const Extent all{0, drive.info.size_bytes};
+  const bool skips_faults = !contents.occupants.empty() || HeaderAt(drive, 0).has_value();
+  SP_ASSIGN_OR_RETURN(Ends ends, Ends::Read(drive, all, skips_faults));
+  HideGuestData(drive, contents.occupants, ends);
+  SP_ASSIGN_OR_RETURN(const std::string unless_of_guest, ends.Signature());
+  if (unless_of_guest.empty()) return absl::OkStatus();
+  HideGuestData(drive, FindOccupants(drive, all), ends);  // only now, because it is slow
+  SP_ASSIGN_OR_RETURN(const std::string signature, ends.Signature());
+  if (signature.empty()) return absl::OkStatus();
+  if (contents.foreign.ends_with(signature)) contents.foreign.clear();
+  contents.foreign = absl::StrCat("is part of ", contents.place.path, ", which holds ", signature,
+                                  contents.foreign.empty() ? "" : ", and ", contents.foreign);
+  return absl::OkStatus();
 }
 
 absl::StatusOr<DriveContents> Inspect(const Drive& drive, const env::DiskPlace& place,
@@ -214,8 +352,11 @@ absl::StatusOr<DriveContents> Inspect(const Drive& drive, const env::DiskPlace& 
   contents.place = {place.path, range.begin, range.end - range.begin};
   // It cannot become a disk anyway.
   if (drive.info.size_bytes == 0 || range.end > drive.info.size_bytes) return contents;
-  if (search == DriveSearch::kStart) {
+  if (search != DriveSearch::kAll) {
     if (const auto first = OccupantAtStart(drive, range)) contents.occupants = {*first};
+    if (search == DriveSearch::kOverStart && !contents.is_blank()) {
+      SP_RETURN_IF_ERROR(FindForeignDataInside(drive, range, contents));
+    }
     if (!contents.is_blank() || contents.place.size_bytes < kMib) return contents;
     for (const int copy : {0, 1}) {
       const uint64_t at = chunkstore::SuperblockOffset(contents.place.size_bytes, copy);
@@ -225,9 +366,13 @@ absl::StatusOr<DriveContents> Inspect(const Drive& drive, const env::DiskPlace& 
     return contents;
   }
   contents.occupants = FindOccupants(drive, range);
-  const bool is_ours = !contents.occupants.empty();
-  if (is_ours && contents.occupants.front().offset_bytes <= range.begin) return contents;
-  SP_ASSIGN_OR_RETURN(contents.foreign, FindForeignData(drive, place, range, is_ours));
+  SP_RETURN_IF_ERROR(FindForeignDataInside(drive, range, contents));
+  if (place.is_range()) SP_RETURN_IF_ERROR(FindForeignDataAround(drive, contents));
+  if (contents.is_blank()) {
+    SP_ASSIGN_OR_RETURN(const std::string first,
+                        drive.read(range.begin, std::min(kMib, contents.place.size_bytes)));
+    if (!IsZero(first)) contents.foreign = "is not empty: it holds unknown data";
+  }
   if (!contents.is_blank()) return contents;
   contents.has_journal_remains = HasJournalRemains(drive, range);
   const uint64_t last_bytes = std::min(kMib, contents.place.size_bytes);
@@ -296,7 +441,7 @@ const Occupant* DriveContents::Only() const {
 
 const Occupant* DriveContents::Named() const {
   const Occupant* only = Only();
-  const bool fills = only != nullptr && only->size_bytes <= place.size_bytes &&
+  const bool fills = only != nullptr && foreign.empty() && only->size_bytes <= place.size_bytes &&
                      place.size_bytes - only->size_bytes <= only->spare_bytes;
   return fills ? only : nullptr;
 }
@@ -313,7 +458,11 @@ const Occupant* DriveContents::Cut() const {
 
 std::string DriveContents::Describe(const Occupant& one,
                                     const std::optional<ClusterUuid>& own) const {
-  const bool is_foreign = own && !one.is_journal && one.cluster && one.cluster != own;
+  if (one.is_unmarked) {
+    return absl::StrCat("an encrypted journal without header at ", place.path, "@",
+                        one.offset_bytes / kMib, "M");
+  }
+  const bool is_foreign = own && one.cluster && one.cluster != own;
   return absl::StrCat(one.is_journal ? "the journal of " : "", one.is_encrypted ? "encrypted " : "",
                       !one.is_journal && one.id == 0 ? "damaged " : "", "disk ", one.disk, " at ",
                       place.path, "@", one.offset_bytes / kMib, "M+",
@@ -345,7 +494,14 @@ Occupant DiskAt(const std::string& place) {
 absl::Status CheckGrowsOverNothing(const std::string& place) {
   const absl::StatusOr<env::DiskPlace> parsed = env::ParseDiskPlace(place);
   if (!parsed.ok() || env::nvme::IsPciDrive(parsed->path)) return absl::OkStatus();
-  absl::StatusOr<DriveContents> contents = InspectFile(*parsed, DriveSearch::kStart);
+  absl::StatusOr<DriveContents> contents = InspectFile(*parsed, DriveSearch::kOverStart);
+  if (contents.ok() && contents->is_overwritten) {
+    return About(
+        {kinds::kDrive, place},
+        absl::AlreadyExistsError(absl::StrCat(
+            place, " ", contents->Describe(),
+            ", which was written later; if that can go, remove its signature with wipefs")));
+  }
   const Occupant* first = contents.ok() ? contents->Only() : nullptr;
   if (first && !first->is_journal &&
       first->size_bytes + first->spare_bytes <= contents->place.size_bytes && first->id != 0) {

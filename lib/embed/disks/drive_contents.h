@@ -29,7 +29,9 @@ struct Occupant {
   uint64_t size_bytes = 0;
   uint64_t spare_bytes = 0;  // it may leave less than this unused at the end of its place
   std::optional<chunkstore::KeyHeader> keys = {};  // of an encrypted disk, unless they are damaged
-  absl::Status fault = {};  // why no node of this release could open the disk
+  absl::Status fault = {};      // why no node of this release could open the disk
+  bool has_plain_data = false;  // a guest's data lies on it as it was written
+  bool is_unmarked = false;     // an encrypted journal without header; its size is an upper bound
 
   // Whether this journal was made for that store, which may have replaced it since.
   bool IsJournalOf(uint64_t store) const { return is_journal && id >> 32 == store >> 32; }
@@ -39,13 +41,15 @@ struct DriveContents {
   env::DiskPlace place;              // with its size, also if it is the whole drive
   std::vector<Occupant> occupants;   // that overlap the place, by offset
   std::string foreign;               // "is not empty: it holds unknown data"; empty: none was seen
+  bool is_overwritten = false;       // `foreign` was written after the occupant at the start
   bool has_journal_remains = false;  // it looks blank, but a removed journal has left data
   bool has_data_at_end = false;      // it looks blank, but its last MiB is not zero
 
   bool is_blank() const { return occupants.empty() && foreign.empty(); }
   // The only occupant, if it begins where the place does; else nullptr.
   const Occupant* Only() const;
-  // The same, if it also fills the place: then the place names it and nothing else.
+  // The same, if it also fills the place, and there is no foreign data: then the place names it and
+  // nothing else.
   const Occupant* Named() const;
   // One that lies partly outside the place; nullptr if none does.
   const Occupant* Cut() const;
@@ -58,14 +62,15 @@ struct DriveContents {
 
 // kStart finds only an occupant that begins where the place does, so it proves no place blank. It
 // fails with kDataLoss if it finds none, and cannot read where a disk would have a header.
-enum class DriveSearch : uint8_t { kAll, kStart };
+// kOverStart also finds foreign data in the place of that occupant.
+enum class DriveSearch : uint8_t { kAll, kStart, kOverStart };
 // Blocks. On a hard disk kAll can take a minute.
 absl::StatusOr<DriveContents> ReadDriveContents(const env::DiskPlace& place,
                                                 DriveSearch search = DriveSearch::kAll);
 // The disk that begins at the place, also if it is in use. Without one, its fields are empty.
 Occupant DiskAt(const std::string& place);
 // kAlreadyExists if the disk at the start of the place would grow over another occupant when it is
-// opened. Quick if that disk fills the place.
+// opened, or over foreign data that has replaced it. Quick if that disk fills the place.
 absl::Status CheckGrowsOverNothing(const std::string& place);
 // What is no valid range is taken for a path.
 env::DiskPlace PlaceOf(const std::string& place);

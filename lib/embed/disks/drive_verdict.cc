@@ -1,5 +1,6 @@
 #include "lib/embed/disks/drive_verdict.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -18,6 +19,7 @@ Kind KindOf(const DriveContents& contents) {
   if (contents.occupants.empty()) return contents.foreign.empty() ? Kind::kBlank : Kind::kForeign;
   const Occupant* only = contents.Only();
   if (only == nullptr) return contents.Cut() == nullptr ? Kind::kShared : Kind::kPart;
+  if (contents.is_overwritten) return Kind::kShared;
   if (only->is_journal) return Kind::kJournal;
   return only->id == 0 ? Kind::kDamaged : Kind::kDisk;
 }
@@ -35,14 +37,25 @@ const Occupant* DriveVerdict::OwnDisk() const {
 }
 
 std::string DriveVerdict::Describe() const {
+  const std::string also = contents.foreign.empty() ? "" : ", and " + contents.foreign;
   if (const Occupant* own = OwnDisk()) {
-    return absl::StrCat("was disk ", own->disk, " of this cluster");
+    return absl::StrCat("was disk ", own->disk, " of this cluster", also);
   }
   if (kind == Kind::kDisk) {
-    return "belongs to another cluster, " + FormatUuid(contents.Only()->cluster.value_or(cluster));
+    return "belongs to another cluster, " + FormatUuid(contents.Only()->cluster.value_or(cluster)) +
+           also;
   }
-  return fault.ok() ? contents.Describe(cluster)
-                    : "holds a damaged disk, or one of a newer release";
+  return fault.ok() || kind == Kind::kShared
+             ? contents.Describe(cluster)
+             : "holds a damaged disk, or one of a newer release" + also;
+}
+
+absl::Status DriveVerdict::Explain(const std::string& path, const absl::Status& refusal) const {
+  const bool has_others = std::ranges::any_of(contents.occupants, [this](const Occupant& one) {
+    return one.cluster && one.cluster != cluster;
+  });
+  return About({kinds::kDrive, path},
+               has_others ? Because(reasons::kDiskOfOtherCluster, refusal) : refusal);
 }
 
 absl::Status DriveVerdict::CheckErasable(bool force) const {
@@ -60,9 +73,12 @@ absl::Status DriveVerdict::CheckErasable(bool force) const {
         "it holds neither a disk nor a journal; if it once did, \"force yes\" overwrites what is "
         "left");
   }
-  return absl::FailedPreconditionError(absl::StrCat(
-      "it ", contents.Describe(), ", and may hold more; name one range, as PATH@OFFSET+SIZE, or ",
-      "add \"force yes\" to destroy all that it holds"));
+  return absl::FailedPreconditionError(
+      absl::StrCat("it ", contents.Describe(),
+                   contents.Only() && !contents.foreign.empty()
+                       ? "; "
+                       : ", and may hold more; name one range, as PATH@OFFSET+SIZE, or ",
+                   "add \"force yes\" to destroy all that it holds"));
 }
 
 DriveVerdict Judge(absl::StatusOr<DriveContents> contents, const ClusterUuid& cluster) {
@@ -74,7 +90,7 @@ DriveVerdict Judge(absl::StatusOr<DriveContents> contents, const ClusterUuid& cl
 absl::StatusOr<DriveVerdict> JudgeDrive(const std::string& path, const ClusterUuid& cluster) {
   SP_ASSIGN_OR_RETURN(const env::DiskPlace place, env::ParseDiskPlace(path));
   SP_RETURN_IF_ERROR(CheckUsable(path));
-  DriveVerdict verdict = Judge(ReadDriveContents(place, DriveSearch::kStart), cluster);
+  DriveVerdict verdict = Judge(ReadDriveContents(place, DriveSearch::kOverStart), cluster);
   if (absl::IsFailedPrecondition(verdict.fault)) return AboutDisk(path, verdict.fault);
   if (verdict.OwnDisk() != nullptr && verdict.contents.Named() != nullptr) return verdict;
   if (absl::IsDataLoss(verdict.fault) && verdict.kind == Kind::kUnreadable) return verdict;

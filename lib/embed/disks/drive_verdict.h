@@ -17,7 +17,7 @@ struct DriveVerdict {
     kDisk,        // one disk that begins where the place does
     kJournal,     // likewise
     kDamaged,     // likewise, a disk without an intact header
-    kShared,      // several of these, or one that begins later
+    kShared,      // several of these, one that begins later, or one under foreign data
     kPart,        // the place cuts through one; never overwritten, even by force
     kForeign,     // data of another program
     kUnreadable,  // `fault` says why
@@ -33,6 +33,8 @@ struct DriveVerdict {
   const Occupant* OwnDisk() const;
   // Completes "disk PATH ...". Empty if it is blank.
   std::string Describe() const;
+  // Adds the drive at `path` as the object of a refusal, and the reason if there is one.
+  absl::Status Explain(const std::string& path, const absl::Status& refusal) const;
   // Whether the drive has something that may be erased. The caller checks whose it is.
   absl::Status CheckErasable(bool force) const;
 };

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/reasons.h"
 #include "lib/env/nvme/any_disk.h"
 
 namespace storpool::embed {
@@ -26,10 +27,11 @@ absl::StatusOr<offline::OfflineDisk*> OfflineDisks::Open(const std::string& path
   env::Device& raw = *devices_.emplace_back(*std::move(device));
   const auto unlocked = UnlockDisk(reactor_, raw, key_);
   if (!unlocked.ok()) {
-    return absl::Status(
-        unlocked.status().code(),
-        absl::StrCat(path, ": ", unlocked.status().message(),
-                     absl::IsPermissionDenied(unlocked.status()) ? if_locked_ : ""));
+    return WithPayloadsOf(
+        unlocked.status(),
+        absl::Status(unlocked.status().code(),
+                     absl::StrCat(path, ": ", unlocked.status().message(),
+                                  absl::IsPermissionDenied(unlocked.status()) ? if_locked_ : "")));
   }
   unlocked_ = *unlocked;
   env::DiskCiphers ciphers = unlocked_ ? CiphersOf(unlocked_->key) : env::DiskCiphers();
