@@ -124,17 +124,18 @@ absl::StatusOr<Output> Protection(Session& session, const Arguments& arguments) 
 
 absl::Status CheckIsForgotten(Session& session, const std::string& path,
                               const embed::Occupant& found) {
-  constexpr char kOtherwise[] = "; with \"force yes\" it is erased anyway";
+  constexpr char kNote[] = "with \"force yes\" it is erased anyway";
+  const std::string otherwise = absl::StrCat("; ", kNote);
   const absl::StatusOr<StatusAnswer> status = session.admin.Call(StatusRequest());
-  if (!status.ok()) return WithNote(status.status(), kOtherwise);
+  if (!status.ok()) return WithNote(status.status(), kNote);
   if (found.cluster &&
       std::string(found.cluster->begin(), found.cluster->end()) != status->cluster()) {
     return BusyError(absl::StrCat("it is ", found.is_journal ? "the journal of " : "", "disk ",
-                                  found.disk, " of another cluster", kOtherwise));
+                                  found.disk, " of another cluster", otherwise));
   }
   bool is_ours = found.cluster.has_value();
   const absl::StatusOr<DiskListAnswer> disks = session.admin.Call(DiskListRequest());
-  if (!disks.ok()) return WithNote(disks.status(), kOtherwise);
+  if (!disks.ok()) return WithNote(disks.status(), kNote);
   for (const DiskInfo& info : disks->disks()) {
     if (info.disk().id() != found.disk) continue;
     if (!found.is_journal && is_ours && info.disk().store() != found.id) continue;
@@ -148,12 +149,12 @@ absl::Status CheckIsForgotten(Session& session, const std::string& path,
         " forget'",
         found.is_journal ? "; a journal that it no longer has can be erased once the disk is up"
                          : "",
-        kOtherwise));
+        otherwise));
   }
   if (is_ours) return absl::OkStatus();
   return BusyError(absl::StrCat("it may belong to another cluster: it is ",
                                 found.is_journal ? "a journal that names none" : "a damaged disk",
-                                kOtherwise));
+                                otherwise));
 }
 
 absl::StatusOr<Output> EraseStoppedDisk(Session& session, const Arguments& arguments) {

@@ -2,14 +2,19 @@
 
 #include <algorithm>
 #include <array>
+#include <filesystem>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "cli/commands/commands.h"
 #include "cli/words/values.h"
 #include "lib/base/size.h"
+#include "lib/embed/disks/drive_contents.h"
+#include "lib/env/posix/background_call.h"
+#include "lib/host/layout.h"
 #include "lib/json/health.h"
 #include "lib/remedy/remedy.h"
+#include "lib/server/config/settings.h"
 
 namespace storpool::cli {
 namespace {
@@ -51,6 +56,25 @@ std::string ExplanationOf(const Finding& finding, const StatusAnswer& status, in
   return text;
 }
 
+// A node that refuses its only disk cannot register to say so, but its host can look.
+std::string RefusedDisksOfThisHost() {
+  const std::string file = server::SettingsPath();
+  const auto layout = host::HostLayout::Of(
+      file == server::kSettingsPath ? "" : std::filesystem::path(file).parent_path().string());
+  const auto config = layout.ok() ? host::LoadHostConfig(*layout) : layout.status();
+  if (!config.ok()) return "";
+  env::BackgroundCall<std::string> look([disks = config->disks] {  // A drive may hang.
+    std::string text;
+    for (const std::string& disk : disks) {
+      const absl::Status why = embed::CheckGrowsOverNothing(disk);
+      if (!why.ok())
+        absl::StrAppend(&text, "\nthis host's node refuses a disk: ", why.message(), "\n");
+    }
+    return text;
+  });
+  return look.HasEnded(Duration::Seconds(2)) ? look.Take() : "";
+}
+
 absl::StatusOr<Output> Explain(Session& session, const Arguments&) {
   const absl::StatusOr<StatusAnswer> status = StatusWithFindings(session);
   if (!status.ok()) return status.status();
@@ -62,6 +86,8 @@ absl::StatusOr<Output> Explain(Session& session, const Arguments&) {
     absl::StrAppend(&text, text.empty() ? "" : "\n",
                     ExplanationOf(finding, *status, session.world.now_seconds()));
   }
+  const auto is_node_down = [](const Finding& one) { return one.kind() == "node-down"; };
+  if (std::ranges::any_of(status->findings(), is_node_down)) text += RefusedDisksOfThisHost();
   return Output{
       .data = data,
       .generation = status->generation(),

@@ -368,7 +368,7 @@ class OverwriteTest : public testing::TestWithParam<size_t> {
          [=, this](auto& path, bool) {
            return Ctl("disk key change " + path + " " + key + " key " + key);
          },
-         true, "invalidParam"},
+         true, "\"error\""},
         {"disk journal remove, where the journal was", nullptr, true,
          [=, this](auto& path, bool force) {
            std::filesystem::remove(link);

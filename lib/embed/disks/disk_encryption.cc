@@ -42,14 +42,24 @@ absl::Status FlushDrive(env::PosixReactor& reactor, env::Device& device) {
 }
 
 absl::StatusOr<std::unique_ptr<env::RealDevice>> OpenStoppedDisk(env::PosixReactor& reactor,
-                                                                 const std::string& path) {
-  auto device = env::nvme::OpenAnyDevice(reactor, path);
+                                                                 const std::string& path,
+                                                                 WriteIntent intent) {
+  auto device = OpenForWriting(reactor, path, intent);
   if (!env::IsInUse(device.status())) return device;
-  return absl::FailedPreconditionError(absl::StrCat(
-      path, " is in use: stop its node, or release it with 'storpoolctl disk ID remove'"));
+  return absl::FailedPreconditionError(
+      absl::StrCat(path,
+                   " is in use: if it is mounted, unmount it; if a node has it, stop its node, or "
+                   "release it with 'storpoolctl disk ID remove'"));
 }
 
 }  // namespace
+
+absl::StatusOr<std::unique_ptr<env::RealDevice>> OpenForWriting(env::PosixReactor& reactor,
+                                                                const std::string& path,
+                                                                WriteIntent intent) {
+  if (intent == WriteIntent::kUpdate) SP_RETURN_IF_ERROR(CheckNotOverwritten(path));
+  return env::nvme::OpenAnyDevice(reactor, path);
+}
 
 absl::StatusOr<chunkstore::KeyArea> AwaitKeyArea(env::PosixReactor& reactor, env::Device& device) {
   return AwaitDrive<absl::StatusOr<chunkstore::KeyArea>>(
@@ -145,7 +155,7 @@ absl::Status ChangeDiskKey(const std::string& path, const std::string& sources,
                            const std::string& new_source, chunkstore::KeySlot slot,
                            env::Entropy& entropy) {
   env::PosixReactor reactor;
-  SP_ASSIGN_OR_RETURN(const auto device, OpenStoppedDisk(reactor, path));
+  SP_ASSIGN_OR_RETURN(const auto device, OpenStoppedDisk(reactor, path, WriteIntent::kUpdate));
   const absl::StatusOr<chunkstore::KeyArea> area = AwaitKeyArea(reactor, *device);
   if (!area.ok()) return AboutDisk(path, area.status());
   chunkstore::KeyHeader header = area->header();
@@ -169,7 +179,7 @@ absl::StatusOr<DriveContents> EraseDisk(
   // Before the open, because a PCI drive cannot be open as a whole and as a range at once.
   absl::StatusOr<DriveContents> contents = ReadDriveContents(place);
   env::PosixReactor reactor;
-  SP_ASSIGN_OR_RETURN(const auto device, OpenStoppedDisk(reactor, path));
+  SP_ASSIGN_OR_RETURN(auto device, OpenStoppedDisk(reactor, path, WriteIntent::kReplace));
   SP_RETURN_IF_ERROR(contents.status());
   SP_RETURN_IF_ERROR(AboutDisk(path, Judge(contents, {}).CheckErasable(force)));
   SP_RETURN_IF_ERROR(allow(*contents));
@@ -177,6 +187,8 @@ absl::StatusOr<DriveContents> EraseDisk(
   const uint64_t size_bytes = named && named->is_encrypted ? env::kKeyAreaBytes : UINT64_MAX;
   SP_RETURN_IF_ERROR(
       AboutDisk(path, Overwrite(reactor, *device, size_bytes, /*may_discard=*/false, progress)));
+  device.reset();
+  env::RereadPartitions(place);
   return contents;
 }
 

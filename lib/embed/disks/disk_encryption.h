@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -13,6 +14,7 @@
 #include "lib/embed/disks/disk_key.h"
 #include "lib/embed/disks/drive_verdict.h"
 #include "lib/env/posix/posix_reactor.h"
+#include "lib/env/posix/real_device.h"
 
 namespace storpool::embed {
 
@@ -27,6 +29,13 @@ Result AwaitDrive(env::PosixReactor& reactor, const Start& start) {
   while (!result) reactor.Turn(Duration::Seconds(1));
   return *std::move(result);
 }
+
+// The one way by which tools open a drive for writing. With kUpdate they keep the disk or journal
+// on it, so it must not have been overwritten. With kReplace the caller has judged what it holds.
+enum class WriteIntent : uint8_t { kUpdate, kReplace };
+absl::StatusOr<std::unique_ptr<env::RealDevice>> OpenForWriting(env::PosixReactor& reactor,
+                                                                const std::string& path,
+                                                                WriteIntent intent);
 
 // As in lib/chunkstore/key_area.h.
 absl::StatusOr<chunkstore::KeyArea> AwaitKeyArea(env::PosixReactor& reactor, env::Device& device);

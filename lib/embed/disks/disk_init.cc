@@ -124,6 +124,9 @@ class Target {
   Target& operator=(const Target&) = delete;
   ~Target() {
     if (made_ && !is_kept_) unlink(options_.path.c_str());
+    encrypted_.reset();
+    device_.reset();
+    if (is_kept_) env::RereadPartitions(PlaceOf(options_.path));
   }
 
   // `is_new`: it is going to be formatted, so what it holds matters.
@@ -135,7 +138,9 @@ class Target {
     made_ = *made;
     // Before the open, because a PCI drive cannot be open as a whole and as a range at once.
     if (is_new && !made_) verdict_ = Judge(ReadDriveContents(*place), options_.cluster);
-    auto device = env::nvme::OpenAnyDevice(reactor, options_.path);
+    auto device =
+        OpenForWriting(reactor, options_.path,
+                       is_new || options_.force ? WriteIntent::kReplace : WriteIntent::kUpdate);
     if (!device.ok()) return device.status();
     device_ = *std::move(device);
     return absl::OkStatus();
@@ -164,7 +169,7 @@ class Target {
   }
   const DriveContents& contents() const { return verdict_.contents; }
   bool holds_several() const {
-    return contents().occupants.size() > 1 || contents().is_overwritten;
+    return contents().occupants.size() > 1 || contents().may_be_overwritten;
   }
   // What follows goes through the cipher.
   void Encrypt(env::PosixReactor& reactor, std::unique_ptr<env::SectorCipher> cipher) {
@@ -302,13 +307,13 @@ absl::Status RemoveJournal(env::PosixReactor& reactor, const Target& disk, const
                            const Unlocked& keys, const DiskInitOptions& options,
                            const JournalProgress& progress) {
   const auto there = ReadDriveContents(PlaceOf(path), DriveSearch::kOverStart);
-  if (there.ok() && there->is_overwritten && !options.force) {
+  if (there.ok() && there->may_be_overwritten && !options.force) {
     return About({kinds::kDrive, path},
                  absl::AlreadyExistsError(absl::StrCat(
                      "disk ", disk.path(), ": its journal ", path, " ", there->foreign,
                      options.can_force ? "; add \"force yes\" to destroy that data" : "")));
   }
-  Target flash({.path = path});
+  Target flash({.path = path, .force = options.force});
   if (const absl::Status opened = OpenJournalDevice(reactor, flash, keys, /*is_new=*/false);
       !opened.ok()) {
     const absl::Status why =

@@ -134,10 +134,15 @@ absl::Status FindForeignDataInside(const Drive& drive, Extent range, DriveConten
   // Releases up to 0.2.0 leave signatures when they format by force, but none in the first block.
   ends.Hide(GuestDataOf(first));
   SP_ASSIGN_OR_RETURN(const std::string of_no_guest, ends.Signature());
+  Ends first_block = ends;
+  first_block.Hide({range.begin + chunkstore::kSuperblockBytes, range.end});
+  SP_ASSIGN_OR_RETURN(const std::string in_first_block, first_block.Signature());
   ends.Hide({range.begin, range.begin + chunkstore::kSuperblockBytes});
   SP_ASSIGN_OR_RETURN(const std::string maybe_older, ends.Signature());
   contents.is_overwritten =
-      !of_no_guest.empty() && (of_no_guest != maybe_older || !HasHeader(drive, first, 0));
+      !of_no_guest.empty() && (of_no_guest != maybe_older || !in_first_block.empty());
+  contents.may_be_overwritten =
+      contents.is_overwritten || (!of_no_guest.empty() && !HasHeader(drive, first, 0));
   return absl::OkStatus();
 }
 
@@ -194,9 +199,33 @@ absl::StatusOr<DriveContents> Inspect(const Drive& drive, const env::DiskPlace& 
   return contents;
 }
 
-absl::StatusOr<DriveContents> InspectFile(const env::DiskPlace& place, DriveSearch search) {
+// The disk or journal that a partition or loop device cuts, which cannot be seen from inside it.
+// `foreign` is what the container holds as a whole, such as a partition table.
+absl::StatusOr<DriveContents> InspectContainer(const Drive& drive, const env::DiskPlace& place) {
+  DriveContents contents;
+  contents.place = place;
+  const Extent range{place.offset_bytes, place.offset_bytes + place.size_bytes};
+  if (range.end > drive.info.size_bytes) return contents;
+  for (const Occupant& one : FindOccupants(drive, range)) {
+    const Extent extent{one.offset_bytes, one.offset_bytes + one.size_bytes};
+    if (one.is_unmarked || (extent.begin >= range.begin && extent.end <= range.end)) continue;
+    DriveContents there;
+    there.occupants = {one};
+    SP_RETURN_IF_ERROR(FindForeignDataInside(drive, extent, there));
+    if (!there.is_overwritten) contents.occupants.push_back(one);
+  }
+  if (contents.is_blank()) return contents;
+  SP_ASSIGN_OR_RETURN(Ends ends, Ends::Read(drive, {0, drive.info.size_bytes}, true));
+  ends.Hide({chunkstore::kSuperblockBytes, drive.info.size_bytes});
+  SP_ASSIGN_OR_RETURN(contents.foreign, ends.Signature());
+  return contents;
+}
+
+absl::StatusOr<DriveContents> WithFile(
+    const std::string& name,
+    const std::function<absl::StatusOr<DriveContents>(const Drive&)>& inspect) {
   std::error_code ignored;
-  std::string path = std::filesystem::weakly_canonical(place.path, ignored);
+  std::string path = std::filesystem::weakly_canonical(name, ignored);
   // An NVMe character device cannot be read, but its block device can.
   constexpr std::string_view kNvmeCharacter = "/dev/ng";
   if (path.starts_with(kNvmeCharacter) && std::filesystem::is_character_file(path, ignored)) {
@@ -216,7 +245,37 @@ absl::StatusOr<DriveContents> InspectFile(const env::DiskPlace& place, DriveSear
     if (got == static_cast<ssize_t>(size_bytes)) return bytes;
     return absl::ErrnoToStatus(got < 0 ? errno : EIO, "cannot read " + path);
   };
-  return Inspect(drive, place, search);
+  return inspect(drive);
+}
+
+absl::StatusOr<DriveContents> InspectFile(const env::DiskPlace& place, DriveSearch search) {
+  return WithFile(place.path, [&](const Drive& drive) { return Inspect(drive, place, search); });
+}
+
+// Judges a partition or loop device also as a range of what contains it.
+DriveContents WithContainers(DriveContents contents) {
+  env::DiskPlace place = contents.place;
+  while (const std::optional<env::DiskPlace> at = env::ContainerOf(place.path)) {
+    place = {at->path, at->offset_bytes + place.offset_bytes, place.size_bytes};
+    const absl::StatusOr<DriveContents> outer =
+        WithFile(place.path, [&](const Drive& drive) { return InspectContainer(drive, place); });
+    if (!outer.ok() || outer->is_blank()) continue;
+    if (outer->foreign.empty()) return *outer;
+    // The drive has a partition table, so the occupant may be of an earlier one: force is enough.
+    absl::StrAppend(&contents.foreign, contents.foreign.empty() ? "" : ", and ", "may be part of ",
+                    outer->Describe(outer->occupants.front()));
+    break;
+  }
+  return contents;
+}
+
+absl::Status RefuseOverwritten(const std::string& place,
+                               const absl::StatusOr<DriveContents>& contents) {
+  if (!contents.ok() || !contents->is_overwritten) return absl::OkStatus();
+  return About({kinds::kDrive, place},
+               absl::AlreadyExistsError(absl::StrCat(
+                   place, " ", contents->Describe(),
+                   ", which was written later; if that can go, remove its signature with wipefs")));
 }
 
 absl::StatusOr<DriveContents> InspectPciDrive(const env::DiskPlace& place, DriveSearch search) {
@@ -294,8 +353,14 @@ std::string DriveContents::Describe(const std::optional<ClusterUuid>& own) const
 }
 
 absl::StatusOr<DriveContents> ReadDriveContents(const env::DiskPlace& place, DriveSearch search) {
-  return env::nvme::IsPciDrive(place.path) ? InspectPciDrive(place, search)
-                                           : InspectFile(place, search);
+  if (env::nvme::IsPciDrive(place.path)) return InspectPciDrive(place, search);
+  SP_ASSIGN_OR_RETURN(DriveContents contents, InspectFile(place, search));
+  if (search != DriveSearch::kAll || contents.Only() != nullptr) return contents;
+  return WithContainers(std::move(contents));
+}
+
+absl::Status CheckNotOverwritten(const std::string& place) {
+  return RefuseOverwritten(place, ReadDriveContents(PlaceOf(place), DriveSearch::kOverStart));
 }
 
 Occupant DiskAt(const std::string& place) {
@@ -309,13 +374,7 @@ absl::Status CheckGrowsOverNothing(const std::string& place) {
   const absl::StatusOr<env::DiskPlace> parsed = env::ParseDiskPlace(place);
   if (!parsed.ok() || env::nvme::IsPciDrive(parsed->path)) return absl::OkStatus();
   absl::StatusOr<DriveContents> contents = InspectFile(*parsed, DriveSearch::kOverStart);
-  if (contents.ok() && contents->is_overwritten) {
-    return About(
-        {kinds::kDrive, place},
-        absl::AlreadyExistsError(absl::StrCat(
-            place, " ", contents->Describe(),
-            ", which was written later; if that can go, remove its signature with wipefs")));
-  }
+  SP_RETURN_IF_ERROR(RefuseOverwritten(place, contents));
   const Occupant* first = contents.ok() ? contents->Only() : nullptr;
   if (first && !first->is_journal &&
       first->size_bytes + first->spare_bytes <= contents->place.size_bytes && first->id != 0) {

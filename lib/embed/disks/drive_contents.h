@@ -1,5 +1,5 @@
 // What is on a drive: the one answer for everything that formats, erases or enlarges. It looks at
-// the whole drive, not only at the range that is named.
+// the whole drive, not only at the range, partition or loop device that is named.
 //
 // Invariant: it only reads, and takes no lock on a file or block device: other ranges may be in
 // use.
@@ -41,7 +41,8 @@ struct DriveContents {
   env::DiskPlace place;              // with its size, also if it is the whole drive
   std::vector<Occupant> occupants;   // that overlap the place, by offset
   std::string foreign;               // "is not empty: it holds unknown data"; empty: none was seen
-  bool is_overwritten = false;       // `foreign` was written after the occupant at the start
+  bool is_overwritten = false;       // `foreign` is in the first block of the occupant at the start
+  bool may_be_overwritten = false;   // that, or the block is lost and `foreign` may be older
   bool has_journal_remains = false;  // it looks blank, but a removed journal has left data
   bool has_data_at_end = false;      // it looks blank, but its last MiB is not zero
 
@@ -69,6 +70,9 @@ absl::StatusOr<DriveContents> ReadDriveContents(const env::DiskPlace& place,
                                                 DriveSearch search = DriveSearch::kAll);
 // The disk that begins at the place, also if it is in use. Without one, its fields are empty.
 Occupant DiskAt(const std::string& place);
+// kAlreadyExists if foreign data has provably replaced the disk or journal at the start of the
+// place.
+absl::Status CheckNotOverwritten(const std::string& place);
 // kAlreadyExists if the disk at the start of the place would grow over another occupant when it is
 // opened, or over foreign data that has replaced it. Quick if that disk fills the place.
 absl::Status CheckGrowsOverNothing(const std::string& place);

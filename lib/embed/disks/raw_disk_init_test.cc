@@ -1,13 +1,20 @@
 // `disk init` on raw block devices, with file systems, mounts and other clusters' disks on them.
+#include <fcntl.h>
 #include <gtest/gtest.h>
+#include <linux/blkpg.h>
+#include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <cstdlib>
+#include <fstream>
 #include <iostream>
 
 #include "lib/embed/disks/disk_init.h"
+#include "lib/embed/disks/drive_verdict.h"
+#include "lib/env/posix/descriptor.h"
+#include "lib/env/posix/disk_file.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/env/posix/testing/loop_device.h"
 
@@ -55,6 +62,66 @@ TEST_F(RawDiskInit, AnEmptyDeviceIsTakenWhole) {
   EXPECT_TRUE(Says(other, "force yes")) << other;
   options_.force = true;
   EXPECT_TRUE(Init().ok());
+}
+
+TEST_F(RawDiskInit, OnlyASignatureInItsFirstBlockProvesADiskOverwritten) {
+  ASSERT_EQ(Init(), absl::OkStatus());
+  const auto write = [this](std::streamoff at, const std::string& bytes) {
+    std::fstream(loop_->path()).seekp(at) << bytes;
+  };
+  write(4096, "\xfc\x4e\x2b\xa9\x01");  // a RAID member: its magic, version and own sector
+  write(4096 + 144, "\x08");
+  write(4096 + 216, "\x05\x4f\x2b\xa9");  // checksum
+  write(0, std::string(4096, '\0'));
+  EXPECT_EQ(CheckGrowsOverNothing(loop_->path()), absl::OkStatus());
+  const DriveVerdict verdict = JudgeDrive(loop_->path(), options_.cluster).value();
+  EXPECT_NE(verdict.OwnDisk(), nullptr);
+  EXPECT_FALSE(verdict.CheckErasable(/*force=*/false).ok());
+  write(446, {"\0\0\0\0\x83\0\0\0\0\x08\0\0\0\0\x01\0", 16});
+  write(510, "\x55\xaa");
+  EXPECT_TRUE(Says(CheckGrowsOverNothing(loop_->path()), "written later"));
+}
+
+TEST_F(RawDiskInit, APartitionIsARangeOfItsDrive) {
+  const auto partitions = [this](int op) {
+    const env::Descriptor drive(open(loop_->path().c_str(), O_RDONLY | O_CLOEXEC));
+    for (const int number : {1, 2}) {
+      blkpg_partition one = {};
+      one.start = number * (16 << 20);
+      one.length = 16 << 20;
+      one.pno = number;
+      blkpg_ioctl_arg request{.op = op, .flags = 0, .datalen = sizeof one, .data = &one};
+      ioctl(drive.fd(), BLKPG, &request);
+    }
+  };
+  const auto is_in_use = [](const std::string& held, const std::string& other) {
+    const env::Descriptor first(env::OpenDisk(held, {}).value().fd);
+    const auto second = env::OpenDisk(other, {});
+    if (second.ok()) close(second->fd);
+    return env::IsInUse(second.status());
+  };
+  ASSERT_EQ(Init(), absl::OkStatus());
+  partitions(BLKPG_ADD_PARTITION);
+  const std::string drive = loop_->path(), p1 = drive + "p1", p2 = drive + "p2";
+  const bool has_partitions = access(p2.c_str(), R_OK) == 0;
+  if (has_partitions) {
+    options_.path = p2;
+    options_.force = true;
+    EXPECT_TRUE(Says(Init(), "overlaps disk 7 at " + drive)) << Init();
+    EXPECT_TRUE(is_in_use(drive + "@0+40M", p2));
+    EXPECT_TRUE(is_in_use(p2 + "@0+8M", drive + "@0+40M"));
+    EXPECT_FALSE(is_in_use(p2 + "@8M+8M", drive + "@0+40M"));
+    EXPECT_FALSE(is_in_use(p1, p2));
+    std::fstream(drive).seekp(446) << std::string("\0\0\0\0\x83\0\0\0\0\x08\0\0\0\0\x01\0", 16)
+                                   << std::string(48, '\0') << "\x55\xaa";
+    fsync(env::Descriptor(open(drive.c_str(), O_RDONLY | O_CLOEXEC)).fd());
+    EXPECT_TRUE(ReadDriveContents({p2}).value().is_blank());  // The table has replaced the disk.
+  }
+  partitions(BLKPG_DEL_PARTITION);
+  const std::string file = env::ContainerOf(drive).value().path;
+  EXPECT_TRUE(is_in_use(drive, file));
+  EXPECT_TRUE(is_in_use(file, drive));
+  if (!has_partitions) GTEST_SKIP() << "partitions get no device files here";
 }
 
 TEST_F(RawDiskInit, ASizeMakesNoSense) {

@@ -118,14 +118,31 @@ absl::Status OpenError(const std::string& path, int error) {
                                                   geteuid(), " access to it and its directory"));
 }
 
-// Keeps others of ours from these bytes, through whatever name, until the descriptor is closed.
-absl::Status Lock(int fd, const DiskPlace& place, const std::string& text, bool is_only_read) {
+struct flock LockOf(const DiskPlace& place, bool is_only_read) {
   struct flock lock = {};
   lock.l_type = is_only_read ? F_RDLCK : F_WRLCK;
   lock.l_whence = SEEK_SET;
   lock.l_start = static_cast<off_t>(place.offset_bytes);
   lock.l_len = static_cast<off_t>(place.size_bytes);  // 0: to the end, wherever that is
-  if (fcntl(fd, F_OFD_SETLK, &lock) == 0) return absl::OkStatus();
+  return lock;
+}
+
+// A lock does not reach from a drive to its partitions, or from a file to its loop devices.
+absl::Status CheckOtherNames(const DiskPlace& place, const std::string& text, bool is_only_read) {
+  for (const DiskPlace& name : OtherNamesOf(place)) {
+    const Fd other(open(name.path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+    struct flock lock = LockOf(name, is_only_read);
+    if (fcntl(other.get(), F_OFD_GETLK, &lock) != 0 || lock.l_type == F_UNLCK) continue;
+    return InUseError(absl::StrCat(text, " is in use by another process, through ", name.path,
+                                   ": stop it, or specify another disk"));
+  }
+  return absl::OkStatus();
+}
+
+// Keeps others of ours from these bytes, through whatever name, until the descriptor is closed.
+absl::Status Lock(int fd, const DiskPlace& place, const std::string& text, bool is_only_read) {
+  struct flock lock = LockOf(place, is_only_read);
+  if (fcntl(fd, F_OFD_SETLK, &lock) == 0) return CheckOtherNames(place, text, is_only_read);
   if (errno != EAGAIN && errno != EACCES) return absl::ErrnoToStatus(errno, text);
   return InUseError(text + " is in use by another process: stop it, or specify another disk");
 }

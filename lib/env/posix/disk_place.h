@@ -3,7 +3,9 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 
@@ -20,5 +22,15 @@ struct DiskPlace {
 // Ranges begin and end at whole MiBs: else an error. What follows an "@" and is no range, belongs
 // to the path.
 absl::StatusOr<DiskPlace> ParseDiskPlace(const std::string& text);
+
+// The following calls block. They leave out what this process cannot see, as in a container.
+
+// Which bytes of its drive a partition is, or of its backing file a loop device.
+std::optional<DiskPlace> ContainerOf(const std::string& path);
+// The bytes of the place, or a part of them, in other files and devices. These places need not be
+// whole MiBs, and may reach beyond the end.
+std::vector<DiskPlace> OtherNamesOf(const DiskPlace& place);
+// Asks the kernel to drop the partitions of a table that was overwritten. It may refuse.
+void RereadPartitions(const DiskPlace& place);
 
 }  // namespace storpool::env
