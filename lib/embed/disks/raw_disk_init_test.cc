@@ -118,7 +118,7 @@ TEST_F(RawDiskInit, APartitionIsARangeOfItsDrive) {
     EXPECT_TRUE(ReadDriveContents({p2}).value().is_blank());  // The table has replaced the disk.
   }
   partitions(BLKPG_DEL_PARTITION);
-  const std::string file = env::ContainerOf(drive).value().path;
+  const std::string file = env::ContainerOf(drive).value_or(env::DiskPlace()).path;
   EXPECT_TRUE(is_in_use(drive, file));
   EXPECT_TRUE(is_in_use(file, drive));
   if (!has_partitions) GTEST_SKIP() << "partitions get no device files here";
