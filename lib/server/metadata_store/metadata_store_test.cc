@@ -15,6 +15,7 @@
 #include "lib/env/rocksdb/rocks_database.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/core/keys.h"
+#include "lib/metadata/state/metadata_copy.h"  // by its released path
 #include "lib/metadata/state/restore/backup.h"
 #include "lib/metadata/state/state.h"
 #include "lib/model/cluster_level.h"
