@@ -36,8 +36,10 @@ std::vector<std::string> WhoLacksLevel(const Records& r, uint32_t level) {
 absl::Status CheckRaise(const Records& r, const RaiseClusterLevel& c) {
   std::vector<std::string> names = WhoLacksLevel(r, c.to());
   if (names.empty()) return absl::OkStatus();
-  const size_t space = names.front().find(' ');
-  const std::string kind = names.front().substr(0, space), id = names.front().substr(space + 1);
+  const std::string id = names.front().substr(names.front().find(' ') + 1);
+  const remedy::Step forget = names.front().starts_with("node ")
+                                  ? remedy::Step("storpoolctl service node $0 forget", id)
+                                  : remedy::Step("storpoolctl service client $0 forget", id);
   if (names.size() > kNamesShown) {
     const size_t more = names.size() - kNamesShown;
     names.resize(kNamesShown);
@@ -47,7 +49,7 @@ absl::Status CheckRaise(const Records& r, const RaiseClusterLevel& c) {
       Busy(absl::StrCat("feature level ", c.to(), " is not supported by the programs of ",
                         absl::StrJoin(names, ", "))),
       "upgrade and start them, or forget those that do not come back: '{words}'",
-      {remedy::Do::BY_HAND, {"storpoolctl service $0 $1 forget", kind, id}});
+      {remedy::Do::BY_HAND, forget});
 }
 
 absl::Status CheckHasLevel(const Records& r, uint32_t level) {
