@@ -180,6 +180,27 @@ absl::Status DropForgottenDrives(const host::HostLayout& layout, rpc::AdminClien
   return now.Save(layout);
 }
 
+absl::Status FollowRenamedDrives(const host::HostLayout& layout, const host::HostConfig& config,
+                                 const std::vector<embed::HostDrive>& drives) {
+  const SeenDisks seen = SeenDisks::Load(layout);
+  const auto is_needed = [&seen](uint64_t store) {
+    return std::ranges::any_of(seen.stores, [store](auto& one) { return one.second == store; });
+  };
+  std::vector<std::string> paths;
+  for (const embed::HostDrive& drive : drives) {
+    const auto is_it = [&drive](const std::string& path) { return IsSamePath(drive.path, path); };
+    if (std::ranges::none_of(config.disks, is_it) && is_needed(StoreAt(drive.path))) {
+      paths.push_back(drive.path);
+    }
+  }
+  if (paths.empty()) return absl::OkStatus();
+  for (const std::string& path : config.disks) {
+    const uint64_t store = seen.stores.contains(path) ? StoreAt(path) : 0;
+    if (store == 0 || is_needed(store)) paths.push_back(path);
+  }
+  return host::ChangeHostSettings(layout, {{"STORPOOL_NODE_DISKS", absl::StrJoin(paths, ",")}});
+}
+
 absl::Status StartWithoutForgottenDrives(const host::HostLayout& layout,
                                          const host::HostConfig& config,
                                          const std::vector<embed::HostDrive>& drives,

@@ -33,6 +33,11 @@ absl::Status AddNewDrives(const host::HostLayout& layout, const host::HostConfig
 // storage host.
 absl::Status DropForgottenDrives(const host::HostLayout& layout, rpc::AdminClient& admin);
 
+// Before the daemons start: if a dropped drive and a needed one have exchanged their names, the
+// settings get the path at which the needed disk is now.
+absl::Status FollowRenamedDrives(const host::HostLayout& layout, const host::HostConfig& config,
+                                 const std::vector<embed::HostDrive>& drives);
+
 // Starts the node last, after a short wait for metadata to say which drives it is to drop: the pod
 // may have been killed before it saw that a disk was forgotten.
 absl::Status StartWithoutForgottenDrives(const host::HostLayout& layout,

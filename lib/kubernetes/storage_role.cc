@@ -191,6 +191,7 @@ class StorageRole final : public Role {
         CheckCluster(config.cluster, Report(embed::FormatUuid(config.cluster.uuid))));
     SP_RETURN_IF_ERROR(CheckNotRemoved(layout_, config));
     SP_RETURN_IF_ERROR(NoticeReplacedDrives(layout_, config, own_.drives));
+    SP_RETURN_IF_ERROR(FollowRenamedDrives(layout_, config, own_.drives));
     if (env::HostOf(config.address) == ip_) {
       return StartWithoutForgottenDrives(layout_, config, own_.drives, daemons);
     }

@@ -157,6 +157,22 @@ class PodsTest(unittest.TestCase):
         self.start(pod)
         self.assertEqual(disks(), [kept])
 
+    def test_a_dropped_drive_may_exchange_its_name_with_a_needed_one(self):
+        pod = self.pods[0]
+        pod.edits = {f"\\nnode2 drives=512M\\n{THIRD}": ",512M"}
+        self.start(pod)
+        kept, forgotten = self.ask("host list")[0]["disks"]
+        for verb in ("softEject", "remove", "forget"):
+            self.ask(f"disk {forgotten} {verb}")
+        pod.terminate()
+        self.wait(pod.has_ended)
+        first, second, aside = (pod.directory / name for name in ("disk1", "disk2", "aside"))
+        for old, new in ((first, aside), (second, first), (aside, second)):
+            old.rename(new)
+        self.start(pod)
+        host = self.ask("host list")[0]
+        self.assertEqual((host["disks"], host["disksUp"]), ([kept], 1))
+
     def test_a_replaced_disk_does_not_return_after_a_kill(self):
         pod, others = self.pods[0], f"\\nnode2 drives=512M\\n{THIRD}"
         pod.edits = {others: ",512M"}
