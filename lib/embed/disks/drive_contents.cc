@@ -12,6 +12,7 @@
 #include <functional>
 #include <optional>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/base/assign_or_return.h"
@@ -35,6 +36,7 @@ using occupant_search::FindOccupants;
 using occupant_search::HeaderAt;
 using occupant_search::IsZero;
 using occupant_search::kMib;
+using occupant_search::MayNotHaveGrownTo;
 using occupant_search::OccupantAtStart;
 
 constexpr Duration kReadTimeout = Duration::Seconds(600);
@@ -124,7 +126,8 @@ absl::Status FindForeignDataInside(const Drive& drive, Extent range, DriveConten
   if (!signature.empty()) contents.foreign = "is not empty: it holds " + signature;
   if (occupants.empty()) return absl::OkStatus();
   const Occupant& first = occupants.front();
-  if (first.is_unmarked && first.offset_bytes < range.begin) {  // It may end before the range.
+  if (first.offset_bytes < range.begin &&  // It may end before the range.
+      (first.is_unmarked || MayNotHaveGrownTo(drive, first, range.begin))) {
     absl::StrAppend(&contents.foreign, signature.empty() ? "" : ", and ", "may be part of ",
                     contents.Describe(first));
     occupants.erase(occupants.begin());
@@ -252,11 +255,48 @@ absl::StatusOr<DriveContents> InspectFile(const env::DiskPlace& place, DriveSear
   return WithFile(place.path, [&](const Drive& drive) { return Inspect(drive, place, search); });
 }
 
+// Whether the first sector lists a partition, as it also does for a GPT. Then other signatures are
+// older than the table, or belong to the last partition.
+bool ListsPartitions(const Drive& drive) {
+  constexpr size_t kEntries = 446, kEntryBytes = 16, kMagic = 510;
+  const std::string sector = drive.read(0, kMagic + 2).value_or("");
+  if (!sector.ends_with("\x55\xaa")) return false;
+  bool has_one = false;
+  for (size_t at = kEntries; at < kMagic; at += kEntryBytes) {
+    if (sector[at] != '\0' && sector[at] != '\x80') return false;  // the boot flag
+    has_one = has_one || !IsZero(sector.substr(at + 8, 4));        // the first sector
+  }
+  return has_one;
+}
+
+// What the container of a partition or loop device holds as a whole; empty if that is nothing, or
+// the table that a drive's partitions come from.
+std::string ForeignDataOfContainer(const env::DiskPlace& place) {
+  std::error_code ignored;
+  const bool is_drive = std::filesystem::is_block_file(place.path, ignored);
+  const auto around = WithFile(place.path, [&](const Drive& drive) {
+    DriveContents contents;
+    contents.place = place;
+    if (!is_drive || !ListsPartitions(drive)) FindForeignDataAround(drive, contents).IgnoreError();
+    return contents;
+  });
+  if (!around.ok() || (is_drive && absl::StrContains(around->foreign, "a partition table"))) {
+    return "";
+  }
+  return around->foreign;
+}
+
 // Judges a partition or loop device also as a range of what contains it.
 DriveContents WithContainers(DriveContents contents) {
   env::DiskPlace place = contents.place;
   while (const std::optional<env::DiskPlace> at = env::ContainerOf(place.path)) {
     place = {at->path, at->offset_bytes + place.offset_bytes, place.size_bytes};
+    // Without an offset, it shows the signatures of its container itself.
+    const std::string around = at->offset_bytes == 0 ? "" : ForeignDataOfContainer(place);
+    if (!around.empty()) {
+      absl::StrAppend(&contents.foreign, contents.foreign.empty() ? "" : ", and ", around);
+    }
+    if (contents.Only() != nullptr) continue;
     const absl::StatusOr<DriveContents> outer =
         WithFile(place.path, [&](const Drive& drive) { return InspectContainer(drive, place); });
     if (!outer.ok() || outer->is_blank()) continue;
@@ -355,7 +395,7 @@ std::string DriveContents::Describe(const std::optional<ClusterUuid>& own) const
 absl::StatusOr<DriveContents> ReadDriveContents(const env::DiskPlace& place, DriveSearch search) {
   if (env::nvme::IsPciDrive(place.path)) return InspectPciDrive(place, search);
   SP_ASSIGN_OR_RETURN(DriveContents contents, InspectFile(place, search));
-  if (search != DriveSearch::kAll || contents.Only() != nullptr) return contents;
+  if (search != DriveSearch::kAll) return contents;
   return WithContainers(std::move(contents));
 }
 

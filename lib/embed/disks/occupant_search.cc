@@ -87,7 +87,35 @@ std::set<uint64_t> LikelyBoundaries(uint64_t around, uint64_t drive_bytes) {
   return boundaries;
 }
 
+// The last header of an encrypted disk is one block of ciphertext in an area that is never written.
+bool HasEncryptedEnd(const Drive& drive, uint64_t end) {
+  return end >= kMib && CiphertextBlocksAt(drive, chunkstore::SuperblockOffset(end, 1)) == 1;
+}
+
+// A key header has the size that its disk was made with. The disk has grown to the furthest end
+// that comes before `limit`, and before the start of an erased encrypted disk.
+uint64_t GrownEnd(const Drive& drive, uint64_t first_end, uint64_t around, uint64_t limit) {
+  std::set<uint64_t> boundaries = LikelyBoundaries(around, drive.info.size_bytes);
+  boundaries.insert({first_end, limit});
+  uint64_t end = first_end;
+  for (const uint64_t at : boundaries) {
+    if (at < first_end || at > limit) continue;
+    if (HasEncryptedEnd(drive, at)) end = at;
+    if (CiphertextBlocksAt(drive, at + env::kKeyAreaBytes) > 0 &&
+        IsZero(drive.read(at, env::kKeyAreaBytes).value_or("unreadable"))) {
+      break;
+    }
+  }
+  return end;
+}
+
 }  // namespace
+
+bool MayNotHaveGrownTo(const Drive& drive, const Occupant& one, uint64_t at) {
+  if (!one.keys) return false;
+  const uint64_t first_end = one.offset_bytes + std::min(one.keys->size_bytes, one.size_bytes);
+  return first_end <= at && HasEncryptedEnd(drive, first_end);
+}
 
 // The disk or journal whose header this is, but for its offset. A bad sector in somebody else's
 // range is no reason to refuse this one.
@@ -149,7 +177,7 @@ std::vector<Occupant> FindOccupants(const Drive& drive, Extent range) {
   std::vector<Occupant> found;
   std::set<uint64_t> boundaries = LikelyBoundaries(range.begin, drive.info.size_bytes);
   boundaries.insert({range.begin, range.end, drive.info.size_bytes});
-  uint64_t taken_until = 0;
+  uint64_t taken_until = 0, next_begin = drive.info.size_bytes;
   const auto add = [&found](const Occupant& next) {
     if (!found.empty() && found.back().is_unmarked) {
       Occupant& last = found.back();
@@ -177,7 +205,10 @@ std::vector<Occupant> FindOccupants(const Drive& drive, Extent range) {
       continue;
     }
     if (!one || one->size_bytes == 0) continue;
-    if (at >= range.end) break;
+    if (at >= range.end) {
+      next_begin = at;
+      break;
+    }
     one->offset_bytes = at;
     one->size_bytes = std::min(one->size_bytes, drive.info.size_bytes - at);
     taken_until = at + one->size_bytes;
@@ -187,6 +218,16 @@ std::vector<Occupant> FindOccupants(const Drive& drive, Extent range) {
     boundaries.erase(boundaries.begin(), boundaries.lower_bound(taken_until));
     for (uint64_t gap = 0; gap <= one->spare_bytes; gap += kMib) {
       boundaries.insert(chunkstore::RoundUp(taken_until, kMib) + gap);
+    }
+  }
+  for (size_t i = 0; i < found.size(); ++i) {
+    Occupant& one = found[i];
+    const uint64_t end = one.offset_bytes + one.size_bytes;
+    uint64_t limit = i + 1 < found.size() ? found[i + 1].offset_bytes : next_begin;
+    // An end that is left from another disk must not make a disk's own range cut it.
+    if (one.offset_bytes == range.begin) limit = std::min(limit, range.end);
+    if (one.keys && end < std::min(limit, range.end) && limit > range.begin) {
+      one.size_bytes = GrownEnd(drive, end, range.begin, limit) - one.offset_bytes;
     }
   }
   std::erase_if(

@@ -60,5 +60,48 @@ TEST(OverwrittenDisk, NoCallUpdatesIt) {
   }
 }
 
+TEST(OverwrittenDisk, AnEncryptedOneEndsWhereItHasGrownTo) {
+  constexpr std::streamoff kMib = 1 << 20, kEndArea = 64 << 10;
+  const std::string drive = absl::StrCat(testing::TempDir(), "grown", getpid());
+  const std::string key = drive + ".key";
+  env::PosixEntropy entropy;
+  ASSERT_EQ(CreateKeyFileIfMissing(key, entropy), absl::OkStatus());
+  std::ofstream(drive).flush();
+  std::filesystem::resize_file(drive, 256 * kMib);
+  const auto init = [&](const char* range, bool force, bool dry_run) {
+    DiskInitOptions disk{.path = drive + range, .disk = DiskId(7), .cluster = {1}, .key = key};
+    disk.force = force;
+    disk.dry_run = dry_run;
+    return InitDisk(disk, entropy).status();
+  };
+  const auto erase = [&](const char* range) {
+    return EraseDisk(drive + range, false, [](auto&) { return absl::OkStatus(); }, {}).status();
+  };
+  const auto write_ciphertext = [&](std::streamoff at, size_t size_bytes) {
+    std::string bytes(size_bytes, '\0');
+    entropy.Fill({reinterpret_cast<uint8_t*>(bytes.data()), bytes.size()});
+    std::fstream(drive).seekp(at) << bytes;
+  };
+  // The end of a neighbor is not its own, also after that was erased.
+  ASSERT_EQ(init("@0+64M", false, false), absl::OkStatus());
+  ASSERT_EQ(init("@192M+64M", false, false), absl::OkStatus());
+  EXPECT_EQ(init("@64M+64M", false, true), absl::OkStatus());
+  ASSERT_EQ(erase("@192M+64M"), absl::OkStatus());
+  EXPECT_EQ(init("@64M+64M", false, true), absl::OkStatus());
+
+  std::filesystem::resize_file(drive, 64 * kMib);
+  std::filesystem::resize_file(drive, 256 * kMib);
+  write_ciphertext(256 * kMib - kEndArea, 4096);  // all that growth writes there
+  EXPECT_TRUE(absl::StrContains(init("@192M+64M", false, true).message(), "may be part of"));
+  EXPECT_EQ(init("@192M+64M", true, true), absl::OkStatus());
+  write_ciphertext(63 * kMib, 2 * kMib);  // data over its former end
+  for (const char* range : {"@64M+64M", "@192M+64M"}) {
+    EXPECT_TRUE(absl::StrContains(init(range, true, true).message(), "@0M+256M")) << range;
+  }
+  EXPECT_EQ(CheckGrowsOverNothing(drive), absl::OkStatus());
+  EXPECT_EQ(erase(""), absl::OkStatus());
+  for (const std::string& file : {drive, key}) std::filesystem::remove(file);
+}
+
 }  // namespace
 }  // namespace storpool::embed

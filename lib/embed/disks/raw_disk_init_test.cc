@@ -40,6 +40,18 @@ class RawDiskInit : public testing::Test {
     return std::system(("PATH=$PATH:/usr/sbin:/sbin mkfs.ext4 -q -F " + loop_->path()).c_str()) ==
            0;
   }
+  // The second and third quarter, in the kernel only.
+  void ChangePartitions(int op) {
+    const env::Descriptor drive(open(loop_->path().c_str(), O_RDONLY | O_CLOEXEC));
+    for (const int number : {1, 2}) {
+      blkpg_partition one = {};
+      one.start = number * (16 << 20);
+      one.length = 16 << 20;
+      one.pno = number;
+      blkpg_ioctl_arg request{.op = op, .flags = 0, .datalen = sizeof one, .data = &one};
+      ioctl(drive.fd(), BLKPG, &request);
+    }
+  }
   static bool Says(const absl::Status& status, const std::string& text) {
     return status.message().find(text) != absl::string_view::npos;
   }
@@ -83,17 +95,6 @@ TEST_F(RawDiskInit, OnlyASignatureInItsFirstBlockProvesADiskOverwritten) {
 }
 
 TEST_F(RawDiskInit, APartitionIsARangeOfItsDrive) {
-  const auto partitions = [this](int op) {
-    const env::Descriptor drive(open(loop_->path().c_str(), O_RDONLY | O_CLOEXEC));
-    for (const int number : {1, 2}) {
-      blkpg_partition one = {};
-      one.start = number * (16 << 20);
-      one.length = 16 << 20;
-      one.pno = number;
-      blkpg_ioctl_arg request{.op = op, .flags = 0, .datalen = sizeof one, .data = &one};
-      ioctl(drive.fd(), BLKPG, &request);
-    }
-  };
   const auto is_in_use = [](const std::string& held, const std::string& other) {
     const env::Descriptor first(env::OpenDisk(held, {}).value().fd);
     const auto second = env::OpenDisk(other, {});
@@ -101,7 +102,7 @@ TEST_F(RawDiskInit, APartitionIsARangeOfItsDrive) {
     return env::IsInUse(second.status());
   };
   ASSERT_EQ(Init(), absl::OkStatus());
-  partitions(BLKPG_ADD_PARTITION);
+  ChangePartitions(BLKPG_ADD_PARTITION);
   const std::string drive = loop_->path(), p1 = drive + "p1", p2 = drive + "p2";
   const bool has_partitions = access(p2.c_str(), R_OK) == 0;
   if (has_partitions) {
@@ -117,10 +118,43 @@ TEST_F(RawDiskInit, APartitionIsARangeOfItsDrive) {
     fsync(env::Descriptor(open(drive.c_str(), O_RDONLY | O_CLOEXEC)).fd());
     EXPECT_TRUE(ReadDriveContents({p2}).value().is_blank());  // The table has replaced the disk.
   }
-  partitions(BLKPG_DEL_PARTITION);
+  ChangePartitions(BLKPG_DEL_PARTITION);
   const std::string file = env::ContainerOf(drive).value_or(env::DiskPlace()).path;
   EXPECT_TRUE(is_in_use(drive, file));
   EXPECT_TRUE(is_in_use(file, drive));
+  if (!has_partitions) GTEST_SKIP() << "partitions get no device files here";
+}
+
+TEST_F(RawDiskInit, APartitionInsideAFileSystemOfItsDriveIsPartOfIt) {
+  const std::string drive = loop_->path(), p1 = drive + "p1", p2 = drive + "p2";
+  const auto write_table = [&drive] {
+    std::fstream(drive).seekp(446) << std::string("\0\0\0\0\x83\0\0\0\0\x80\0\0\0\x80\0\0", 16)
+                                   << std::string(48, '\0') << "\x55\xaa";
+  };
+  write_table();
+  if (!MakeFileSystem()) GTEST_SKIP() << "mkfs.ext4 does not run here";
+  // Only the header of a disk, as a file system leaves it in blocks that it has not used yet.
+  const std::string file = testing::TempDir() + "/former." + std::to_string(getpid());
+  options_ = {.path = file, .disk = DiskId(7), .cluster = {1}, .size_bytes = kSize, .sparse = true};
+  ASSERT_EQ(Init(), absl::OkStatus());
+  std::string header(4096, '\0');
+  std::ifstream(file).read(header.data(), std::ssize(header));
+  unlink(file.c_str());
+  ChangePartitions(BLKPG_ADD_PARTITION);
+  const bool has_partitions = access(p2.c_str(), R_OK) == 0;
+  if (has_partitions) {
+    std::fstream(p1) << std::string(1 << 20, '\0');
+    std::fstream(p2) << header;
+    EXPECT_NE(ReadDriveContents({p2}).value().Only(), nullptr);
+    for (const std::string& partition : {p1, p2}) {
+      const std::string foreign = ReadDriveContents({partition}).value().foreign;
+      EXPECT_EQ(foreign, "is part of " + drive + ", which holds an existing ext4 file system");
+    }
+    EXPECT_EQ(CheckGrowsOverNothing(p2), absl::OkStatus());
+    write_table();  // It leaves the signature of the file system.
+    EXPECT_TRUE(ReadDriveContents({p1}).value().is_blank());
+  }
+  ChangePartitions(BLKPG_DEL_PARTITION);
   if (!has_partitions) GTEST_SKIP() << "partitions get no device files here";
 }
 
