@@ -81,9 +81,9 @@ struct Command {
   bool wants_parameter = false;            // one at least
   bool may_watch = false;                  // shows work that goes on by itself: --watch
   bool may_dry_run = false;
-  std::string_view details = {};           // a paragraph, or empty
-  std::vector<Term> terms = {};            // of its table, where they do not speak for themselves
-  std::string_view example = {};           // words
+  std::string_view details = {};  // a paragraph, or empty
+  std::vector<Term> terms = {};   // of its table, where they do not speak for themselves
+  std::string_view example = {};  // words
   absl::StatusOr<Output> (*run)(Session& session, const Arguments& arguments) = nullptr;
 };
 

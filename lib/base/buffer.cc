@@ -20,8 +20,7 @@ struct Buffer::Block {
 Buffer::Buffer(Block* block, uint8_t* data, size_t size_bytes)
     : block_(block), data_(data), size_(size_bytes) {}
 
-Buffer::Buffer(const Buffer& other)
-    : block_(other.block_), data_(other.data_), size_(other.size_) {
+Buffer::Buffer(const Buffer& other) : block_(other.block_), data_(other.data_), size_(other.size_) {
   if (block_ != nullptr) ++block_->references;
 }
 

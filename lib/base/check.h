@@ -9,14 +9,14 @@ namespace storpool {
 
 }  // namespace storpool
 
-#define SP_CHECK(condition)                                             \
-  do {                                                                  \
-    if (__builtin_expect(!(condition), 0))                              \
-      ::storpool::CheckFailed(#condition, __FILE__, __LINE__);          \
+#define SP_CHECK(condition)                                    \
+  do {                                                         \
+    if (__builtin_expect(!(condition), 0))                     \
+      ::storpool::CheckFailed(#condition, __FILE__, __LINE__); \
   } while (false)
 
 // Returns the status of `expression` from the calling function unless it is OK.
-#define SP_RETURN_IF_ERROR(expression)                                  \
-  do {                                                                  \
+#define SP_RETURN_IF_ERROR(expression)                                    \
+  do {                                                                    \
     if (auto sp_status = (expression); !sp_status.ok()) return sp_status; \
   } while (false)

@@ -21,9 +21,9 @@ struct Place {
 };
 
 enum class EntryKind : uint8_t {
-  kData = 1,  // payload and a checksum for each block
-  kHole = 2,  // trim, write zeroes: a tombstone with a version (design 5.6)
-  kEmpty = 3, // an empty step of the sequence: a fill that found something, a freed layer (4.8)
+  kData = 1,   // payload and a checksum for each block
+  kHole = 2,   // trim, write zeroes: a tombstone with a version (design 5.6)
+  kEmpty = 3,  // an empty step of the sequence: a fill that found something, a freed layer (4.8)
 };
 
 // How an entry came here decides what may happen to it (design 4.2, 5.3e): only pending entries

@@ -34,7 +34,7 @@ using ClientId = Id<struct ClientTag, uint16_t>;  // 1..kClientIdMax
 using TableId = Id<struct TableTag, uint16_t>;    // one chain table for each template
 using VolumeId = Id<struct VolumeTag, uint64_t>;  // stays through rename and revert; never reused
 using LineageId = Id<struct LineageTag, uint64_t>;
-using LayerId = Id<struct LayerTag, uint32_t>;    // grows along a line, never reused in a lineage
+using LayerId = Id<struct LayerTag, uint32_t>;  // grows along a line, never reused in a lineage
 using LineVersion = Id<struct LineVersionTag, uint32_t>;  // of a lineage's line of layers (4.7)
 using ChunkIndex = Id<struct ChunkTag, uint32_t>;         // within a volume
 using Epoch = Id<struct EpochTag, uint32_t>;              // of a chain; 24 bits are used
@@ -46,8 +46,7 @@ using StoreId = Id<struct StoreIdTag, uint64_t>;          // random, made at `di
 class ChainId {
  public:
   constexpr ChainId() = default;
-  constexpr ChainId(TableId table, uint16_t index)
-      : raw_(uint32_t{table.value()} << 16 | index) {}
+  constexpr ChainId(TableId table, uint16_t index) : raw_(uint32_t{table.value()} << 16 | index) {}
   static constexpr ChainId FromRaw(uint32_t raw) {
     ChainId id;
     id.raw_ = raw;
@@ -100,9 +99,7 @@ struct BlockRange {
 
   constexpr uint32_t end() const { return first + count; }
   constexpr bool Contains(uint32_t block) const { return block >= first && block < end(); }
-  constexpr bool Overlaps(const BlockRange& o) const {
-    return first < o.end() && o.first < end();
-  }
+  constexpr bool Overlaps(const BlockRange& o) const { return first < o.end() && o.first < end(); }
   constexpr auto operator<=>(const BlockRange&) const = default;
 };
 
@@ -156,12 +153,8 @@ class Instant {
   static constexpr Instant Max() { return FromNanos(INT64_MAX); }
   constexpr int64_t nanos() const { return ns_; }
   constexpr auto operator<=>(const Instant&) const = default;
-  friend constexpr Instant operator+(Instant t, Duration d) {
-    return FromNanos(t.ns_ + d.nanos());
-  }
-  friend constexpr Instant operator-(Instant t, Duration d) {
-    return FromNanos(t.ns_ - d.nanos());
-  }
+  friend constexpr Instant operator+(Instant t, Duration d) { return FromNanos(t.ns_ + d.nanos()); }
+  friend constexpr Instant operator-(Instant t, Duration d) { return FromNanos(t.ns_ - d.nanos()); }
   friend constexpr Duration operator-(Instant a, Instant b) {
     return Duration::Nanos(a.ns_ - b.ns_);
   }

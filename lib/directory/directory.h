@@ -36,7 +36,7 @@ struct Changes {
   std::vector<uint32_t> attachments;  // ids of the clients whose attachments these are
   // Of these only some came, and not since what is known here: subscribe again, with version 0.
   std::vector<uint32_t> incomplete_attachments;
-  std::vector<std::string> alarms;    // for the log and for metadata: contradictions
+  std::vector<std::string> alarms;  // for the log and for metadata: contradictions
 
   bool empty() const;
 };

@@ -21,8 +21,8 @@ namespace storpool::http {
 
 struct ServerOptions {
   std::string name = "the JSON API";  // in errors
-  std::string listen;  // "host:port"; port 0: any
-  bool listen_ahead = false;  // though no interface of this machine has the address yet
+  std::string listen;                 // "host:port"; port 0: any
+  bool listen_ahead = false;          // though no interface of this machine has the address yet
   // TLS, if not empty: files in PEM form, the certificate with its chain. Both or neither.
   std::string certificate_file;
   std::string key_file;

@@ -61,7 +61,7 @@ class Leases : public chain::LeaseView {
   chain::PromiseGranter granter_;
   std::set<ReactorId> asked_;
   std::map<DiskId, Instant> last_cover_;  // when each disk was last disconnected
-  Instant wanted_until_;  // nobody is asked later than this
+  Instant wanted_until_;                  // nobody is asked later than this
   env::Timer refresh_;
   env::Timer ask_;
 };

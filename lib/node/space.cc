@@ -14,7 +14,7 @@ namespace {
 constexpr int kLayersPerAnswer = 2000;
 constexpr Duration kLookForLine = Duration::Millis(5);
 constexpr Duration kLookForPages = Duration::Micros(100);  // of the index, from the device
-constexpr Duration kPatience = Duration::Seconds(10);  // metadata's
+constexpr Duration kPatience = Duration::Seconds(10);      // metadata's
 
 }  // namespace
 

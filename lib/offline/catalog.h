@@ -19,7 +19,7 @@ class Catalog {
  public:
   struct Copies {
     std::vector<OfflineDisk*> disks;
-    size_t current = 0;  // so many of them, the first ones
+    size_t current = 0;    // so many of them, the first ones
     LineageId lost_below;  // as model::Recovery has it
   };
 

@@ -107,8 +107,8 @@ class World {
   std::vector<std::string> trace;
   bool room_denied = false;
   bool room_held_by_resyncs = false;  // is why
-  uint64_t loan_bytes = 0;  // to each chain, while it is
-  bool leases = true;  // tails ask for promises
+  uint64_t loan_bytes = 0;            // to each chain, while it is
+  bool leases = true;                 // tails ask for promises
   BufferPool& pool() { return *pool_; }
   Tamper tamper;
   Watcher* watcher = nullptr;

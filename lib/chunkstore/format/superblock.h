@@ -66,7 +66,7 @@ struct SuperblockExtension {
   static constexpr uint64_t kChunkDigests = 2;
   static constexpr uint64_t kUncertainRanges = 4;
   static constexpr uint64_t kSplits = 8;
-  static constexpr uint64_t kJournal = 16;  // only on a disk that has one
+  static constexpr uint64_t kJournal = 16;    // only on a disk that has one
   static constexpr uint64_t kEncrypted = 32;  // only in a key header (key_header.h)
   static constexpr uint64_t kCommonFeatures =
       kCheckpointCopy | kChunkDigests | kUncertainRanges | kSplits;

@@ -73,8 +73,8 @@ class MemoryNetwork {
 
   Delay delay_;
   Piece piece_;
-  std::set<Link> stalled_;  // from, to
-  std::set<Link> broken_;   // both orders
+  std::set<Link> stalled_;            // from, to
+  std::set<Link> broken_;             // both orders
   std::map<Link, LinkFault> faults_;  // from, to
   std::map<std::string, MemoryListener*> listeners_;
   std::map<uint64_t, MemoryStream*> streams_;  // by age

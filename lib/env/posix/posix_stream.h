@@ -59,9 +59,9 @@ class PosixStream : public Stream, private FdHandler, private PhaseHook {
   std::string peer_;
   int fd_ = -1;
   State state_ = State::kOpen;
-  bool paused_ = true;        // reads nothing
-  bool socket_full_ = false;  // waits for EPOLLOUT
-  bool after_large_ = false;  // a payload that the bulk buffer could not have held
+  bool paused_ = true;         // reads nothing
+  bool socket_full_ = false;   // waits for EPOLLOUT
+  bool after_large_ = false;   // a payload that the bulk buffer could not have held
   bool transmitting_ = false;  // what is queued now needs no phase of its own
   uint32_t watched_ = 0;
   uint64_t forwarded_in_turn_ = 0;  // the last one in which it was given something before kBatch

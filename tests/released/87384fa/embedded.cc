@@ -106,7 +106,7 @@ int main() {
   std::vector<uint8_t> written(1 << 20);
   for (uint64_t at = 0; at < volume.size_bytes(); at += written.size()) {
     entropy.Fill(written);
-    Must(volume.Write(at, written));  // durable on three nodes when it returns
+    Must(volume.Write(at, written));                      // durable on three nodes when it returns
     if (at == volume.size_bytes() / 2) nodes[1].reset();  // one of them leaves
     std::vector<uint8_t> read(written.size());
     Must(volume.Read(at, read));

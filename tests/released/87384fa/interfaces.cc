@@ -42,8 +42,7 @@ struct Log : env::ReplicatedLog {
     for (std::string& command : commands) entries.push_back({entries.size() + 1, command});
     done(absl::OkStatus());
   }
-  void Subscribe(uint64_t from_index,
-                 absl::AnyInvocable<void(const LogEntry&)> on_entry) override {
+  void Subscribe(uint64_t from_index, absl::AnyInvocable<void(const LogEntry&)> on_entry) override {
     for (const LogEntry& entry : entries) {
       if (entry.index >= from_index) on_entry(entry);
     }

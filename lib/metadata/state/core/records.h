@@ -97,6 +97,9 @@ struct Records {
   std::map<std::string, uint64_t, std::less<>> project_names;
   std::set<Pair> restricted_clients;  // client, host
 
+  // No later version of the state has withdrawn access (access/withdrawals.h).
+  uint64_t withdrawn_version = 0;
+
   AttachmentChanges attachment_changes;  // of the clients' sections
   ChangeHistory history;
 };
