@@ -21,6 +21,7 @@ inline constexpr char kWrittenElsewhere[] = "writtenElsewhere";
 inline constexpr char kWriteLocked[] = "writeLocked";
 inline constexpr char kLeaseEnded[] = "leaseEnded";
 inline constexpr char kQuotaExceeded[] = "quotaExceeded";
+inline constexpr char kMetadataBudgetExceeded[] = "metadataBudgetExceeded";
 inline constexpr char kHostNameTaken[] = "hostNameTaken";
 inline constexpr char kDiskOfOtherCluster[] = "diskOfOtherCluster";
 inline constexpr char kDiskLocked[] = "diskLocked";

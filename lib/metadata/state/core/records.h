@@ -97,6 +97,24 @@ struct Records {
   std::map<std::string, uint64_t, std::less<>> project_names;
   std::set<Pair> restricted_clients;  // client, host
 
+  // What projects make metadata store (access/metadata_use.h).
+  struct MetadataUse {
+    struct Bytes {
+      int64_t all = 0;
+      int64_t of_sessions = 0;  // of `all`: attachments and reservations
+    };
+    struct Requests {
+      int64_t bytes = 0;
+      std::set<uint64_t> versions;
+    };
+    Bytes total;
+    std::map<std::string, Bytes> by_project;
+    std::map<uint64_t, Bytes> by_volume;  // in other records than the volume's own
+    int64_t request_bytes = 0;
+    std::map<std::string, Requests> requests;  // by project
+  };
+  MetadataUse metadata_use;
+
   // No later version of the state has withdrawn access (access/withdrawals.h).
   uint64_t withdrawn_version = 0;
 
