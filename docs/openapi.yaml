@@ -890,7 +890,11 @@ components:
     Change:
       type: object
       required: [ok, generation]
-      properties: {ok: {type: boolean}, generation: {type: integer}, info: {type: string}}
+      properties:
+        ok: {type: boolean}
+        generation: {type: integer}
+        info: {type: string}
+        warning: {type: string, description: "The change withdraws access and is in effect, but a metadata restore could undo it"}
     Created:
       allOf:
         - {$ref: "#/components/schemas/Change"}

@@ -128,9 +128,12 @@ AdminClient::AdminClient(std::vector<std::string> addresses, Connect connect, Fi
 
 absl::Status AdminClient::Ask(const google::protobuf::Message& request,
                               google::protobuf::Message& answer, int64_t timeout_seconds) {
-  return WithKey(request.GetDescriptor()->name(), timeout_seconds, [&] {
+  const absl::Status status = WithKey(request.GetDescriptor()->name(), timeout_seconds, [&] {
     return client_->Send(request, answer, {.answer = Duration::Seconds(timeout_seconds)});
   });
+  const std::string* warning = api::WarningOf(answer);
+  if (warning != nullptr && !warning->empty()) warning_ = *warning;
+  return status;
 }
 
 absl::Status AdminClient::Backup(

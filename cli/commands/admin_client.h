@@ -57,6 +57,9 @@ class AdminClient {
     return answer;
   }
 
+  // The last one that an answer had (api::WarningOf); empty if none had one.
+  const std::string& warning() const { return warning_; }
+
   std::vector<std::string> addresses() const { return client_->addresses(); }
   // Calls only this daemon, with the same credentials.
   AdminClient At(const std::string& address) const { return {{address}, connect_, find_key_}; }
@@ -73,6 +76,7 @@ class AdminClient {
   const FindKey find_key_;
   const std::shared_ptr<rpc::Key> key_ = std::make_shared<rpc::Key>();  // for the next connection
   std::shared_ptr<rpc::AdminClient> client_;
+  std::string warning_;
 };
 
 }  // namespace storpool::cli

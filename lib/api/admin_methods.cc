@@ -161,6 +161,12 @@ AdminMethod MethodOf(const google::protobuf::Message& request) {
   return row == std::end(kAdminMethods) ? AdminMethod{name} : *row;
 }
 
+std::string* WarningOf(google::protobuf::Message& answer) {
+  if (auto* change = dynamic_cast<ChangeAnswer*>(&answer)) return change->mutable_warning();
+  auto* revoke = dynamic_cast<HostRevokeAnswer*>(&answer);
+  return revoke == nullptr ? nullptr : revoke->mutable_warning();
+}
+
 std::string NameOfRole(AccessRole role) {
   const std::string& name = AccessRole_Name(role);
   return absl::AsciiStrToLower(name.substr(name.rfind('_') + 1));

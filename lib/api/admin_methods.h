@@ -90,6 +90,10 @@ std::span<const AdminMethod> AllAdminMethods();
 // For any other message: a change that nobody may make.
 AdminMethod MethodOf(const google::protobuf::Message& request);
 
+// The field that says that a withdrawal of access could be undone by a restore; nullptr if this
+// kind of answer has none.
+std::string* WarningOf(google::protobuf::Message& answer);
+
 // "read", "operate", "admin".
 std::string NameOfRole(AccessRole role);
 

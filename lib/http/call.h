@@ -69,7 +69,9 @@ Run Ask(Request request, ToJson to_json) {
 }
 
 inline Json RenderChange(const ChangeAnswer& answer) {
-  return json::JsonOfChange(answer.generation(), answer.info());
+  Json change = json::JsonOfChange(answer.generation(), answer.info());
+  if (!answer.warning().empty()) change["warning"] = answer.warning();
+  return change;
 }
 
 // A change whose answer says nothing more than that it was made.
