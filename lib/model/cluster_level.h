@@ -58,6 +58,7 @@ inline constexpr uint32_t kRestrictedHostsLevel = 5;
 // Metadata stores why a disk is out as data, and what runs each daemon.
 inline constexpr uint32_t kCausesLevel = 6;
 inline constexpr uint32_t kRunnersLevel = 6;
+inline constexpr uint32_t kHistoriesLevel = 6;
 inline constexpr uint32_t kMetadataBudgetsLevel = 6;
 
 }  // namespace storpool::model

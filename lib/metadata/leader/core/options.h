@@ -39,6 +39,8 @@ struct Options {
   uint64_t term = 1;  // of this leader; higher than that of any before
   // What belongs to this daemon alone and outlives the leader; nullptr: nothing does.
   env::KeyValueStore* own_store = nullptr;
+  // Draws the id of a history (6.18). Without it the id depends on the clock and the state alone.
+  std::function<uint64_t()> random = nullptr;
   // For restricted hosts. Without `keys` the cluster's first secret counts.
   std::function<ClusterKeys()> keys = nullptr;
   std::function<std::string(const ClusterKey&)> authority_key = nullptr;  // public, of its CA

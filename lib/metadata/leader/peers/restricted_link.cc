@@ -36,6 +36,8 @@ std::optional<MessageClass> ClassOf(ToMetadata::MessageCase kind) {
     case ToMetadata::kSnapshotReleased:
       return MessageClass::kPasses;
     case ToMetadata::kController:
+    case ToMetadata::kVisit:
+    case ToMetadata::kMet:
       return MessageClass::kDropped;
     case ToMetadata::kOpenReady:
     case ToMetadata::kLevelFailed:
@@ -77,6 +79,7 @@ std::optional<MessageClass> ClassOf(FromMetadata::MessageCase kind) {
     case FromMetadata::kWriterLease:
     case FromMetadata::kHostKey:
     case FromMetadata::kGrants:
+    case FromMetadata::kSide:
       return MessageClass::kPasses;
     case FromMetadata::kController:
       return MessageClass::kDropped;
