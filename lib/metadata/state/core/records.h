@@ -101,7 +101,8 @@ struct Records {
   struct MetadataUse {
     struct Bytes {
       int64_t all = 0;
-      int64_t of_sessions = 0;  // of `all`: attachments and reservations
+      int64_t of_sessions = 0;   // of `all`: attachments and reservations
+      int64_t of_schedules = 0;  // of `all`: snapshots that backup schedules took
     };
     struct Requests {
       int64_t bytes = 0;
