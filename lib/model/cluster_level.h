@@ -60,5 +60,7 @@ inline constexpr uint32_t kCausesLevel = 6;
 inline constexpr uint32_t kRunnersLevel = 6;
 inline constexpr uint32_t kHistoriesLevel = 6;
 inline constexpr uint32_t kMetadataBudgetsLevel = 6;
+// The metadata copy on the disks is the whole state, and a restore continues from it.
+inline constexpr uint32_t kWholeCopyLevel = 6;
 
 }  // namespace storpool::model

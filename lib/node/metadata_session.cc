@@ -15,6 +15,7 @@
 #include "lib/node/drive_changes.h"
 #include "lib/node/drives.h"
 #include "lib/node/lines.h"
+#include "lib/node/metadata_copy_orders.h"
 #include "lib/node/peers.h"
 #include "lib/node/restore_report.h"
 #include "lib/node/revocations.h"
@@ -160,7 +161,11 @@ void MetadataSession::Register() {
   node.set_fault_set(identity_.fault_set);
   node.set_cluster_level_max(model::kClusterLevelMax);
   for (DiskHost* disk : chains_.disks()) {
-    if (!disk->failed()) FillDisk(*disk, *node.add_disks());
+    if (disk->failed()) continue;
+    FillDisk(*disk, *node.add_disks());
+    const StoredMetadataCopy copy = StoredCopyOf(*disk);
+    if (copy.stream() != 0) *r.add_copies() = copy;
+    r.set_seen_version(std::max(r.seen_version(), copy.head().newest().version()));
   }
   link_.Send(message);
 }
@@ -239,6 +244,8 @@ void MetadataSession::OnLinkMessage(const FromMetadata& message) {
     readers_ = message.readers();
   } else if (message.has_ark()) {
     metadata_copy_.OnPiece(message.ark());
+  } else if (message.has_copy()) {
+    FollowCopyOrder(message.copy(), chains_, reports_);
   }
   // Not needed here: NotLeader (the link follows it).
 }
@@ -324,6 +331,7 @@ void MetadataSession::Beat() {
     room.set_stored_bytes(chunkstore::StoredVolumeBytes(disk->store()));
     room.set_free_bytes(usage.free_bytes);
     room.set_entries(usage.entries);
+    room.set_metadata_copy_damaged(disk->metadata_copy().damaged());
     const DiskCounters& counters = disk->counters();
     room.set_reads(counters.reads);
     room.set_read_bytes(counters.read_bytes);

@@ -73,12 +73,14 @@ void ReportMerger::SendRegister() {
   ToMetadata message = sources_.front().queue.front();
   Register& all = *message.mutable_register_();
   all.mutable_node()->clear_disks();
+  all.clear_copies();
   registered_.clear();
   for (Source& source : sources_) source.has_reported_lines = false;  // All are asked again.
   for (size_t i = 0; i < sources_.size(); ++i) {
     const Register& part = sources_[i].queue.front().register_();
     all.set_seen_term(std::max(all.seen_term(), part.seen_term()));
     all.set_seen_version(std::max(all.seen_version(), part.seen_version()));
+    all.mutable_copies()->MergeFrom(part.copies());
     for (const storpool::DiskHere& disk : part.node().disks()) {
       (*all.mutable_node()->add_disks() = disk).set_reactor(static_cast<uint32_t>(i));
       registered_[disk.id()] = i;

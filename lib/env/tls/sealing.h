@@ -7,13 +7,13 @@
 
 #include "absl/status/statusor.h"
 #include "lib/base/digest.h"
+#include "lib/base/sealed_text.h"
 #include "lib/env/entropy.h"
 
 namespace storpool::env {
 
 std::string Seal(const Digest& key, std::string_view text, Entropy& entropy);
-// kUnauthenticated if it was sealed with another key, or changed.
-absl::StatusOr<std::string> Unseal(const Digest& key, std::string_view sealed);
+using storpool::Unseal;
 
 // X25519. Any 32 bytes are a private key.
 Digest PublicKeyOf(const Digest& private_key);

@@ -9,6 +9,7 @@
 #include "lib/metadata/leader/chains/chain_orders.h"
 #include "lib/metadata/leader/chains/drop_orders.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/model/cluster_level.h"
 #include "lib/remedy/refusal.h"
 
 namespace storpool::metadata {
@@ -26,7 +27,7 @@ Leader::Leader(env::Reactor& reactor, Replica& replica, env::ReplicatedLog& log,
                live_,
                peers_,
                [this](Command command, ProposalDone done) {
-                 Propose(std::move(command), std::move(done));
+                 Submit(std::move(command), std::move(done));
                },
                [this] { Changed(); }},
       proposals_(context_, log),
@@ -49,6 +50,7 @@ absl::Status Leader::Start() {
   disk_losses_.NoteMaintenance(Command());
   membership_.Start();
   restoration_.Start(now);
+  metadata_copies_.Start();
   replica_.set_listener(this);
   fences_.Start(now);
   tick_.StartIn(options_.tick);
@@ -56,6 +58,13 @@ absl::Status Leader::Start() {
 }
 
 void Leader::OnApplied(const Command& command, const Outcome& outcome, uint64_t generation_before) {
+  if (command.take_copy().has_completes() && outcome.status.ok()) {
+    is_replaced_ = true;
+    reactor_.Post([alive = alive_, replace = options_.on_state_replaced] {
+      if (*alive && replace) replace();
+    });
+  }
+  if (is_replaced_) return proposals_.OnApplied(command, outcome);
   if (outcome.status.ok()) expiry_.OnApplied(command, outcome.result);
   if (outcome.status.ok()) controllers_.OnApplied(command);
   if (outcome.status.ok()) disk_losses_.NoteMaintenance(command);
@@ -67,6 +76,7 @@ void Leader::OnApplied(const Command& command, const Outcome& outcome, uint64_t 
   rollback_guard_.OnApplied(command, outcome);
   if (command.has_begin_restore()) restoration_.Start(reactor_.Now());
   metadata_copy_sender_.OnApplied();
+  metadata_copies_.OnApplied();
   proposals_.OnApplied(command, outcome);
   relocator_.OnApplied(command, generation_before);
   client_leases_.OnApplied(command, outcome.events);
@@ -88,11 +98,18 @@ void Leader::TellOf(const Events& events) {
 }
 
 void Leader::Propose(Command command, Done done) {
+  command.set_by_operator(state_.cluster().restoring() && !command.has_begin_restore() &&
+                          state_.cluster_level() >= model::kWholeCopyLevel);
+  Submit(std::move(command), std::move(done));
+}
+
+void Leader::Submit(Command command, Done done) {
   if (rollback_guard_.MustDefer(command)) {
     return rollback_guard_.Defer(std::move(command), std::move(done));
   }
   expiry_.AddLifetime(command);
-  const absl::Status allowed = rollback_guard_.Check(command);
+  absl::Status allowed = rollback_guard_.Check(command);
+  allowed.Update(restoration_.Check(command));
   absl::StatusOr<std::string> bytes = allowed.ok() ? proposals_.Prepare(command) : allowed;
   if (!bytes.ok()) {
     reactor_.Post([alive = alive_, done = std::move(done), why = bytes.status()]() mutable {
@@ -113,6 +130,7 @@ void Leader::Changed() {
 
 void Leader::Settle() {
   settle_posted_ = false;
+  if (is_replaced_) return;
   if (rollback_guard_.TakeDisconnect()) DisconnectPeers();
   if (restoration_.TakeEnd()) SendWithheld();
   map_news_.Push();
@@ -121,8 +139,10 @@ void Leader::Settle() {
   space_questions_.Finish();
   changed_block_queries_.Finish();
   horizon_orders_.Send();
+  restoration_.Continue();
   waits_.Check();
   replica_.WriteApplied();
+  metadata_copies_.Send();
 }
 
 void Leader::Decide() {
@@ -140,6 +160,7 @@ void Leader::Decide() {
 }
 
 void Leader::Tick() {
+  if (is_replaced_) return;
   const Instant now = reactor_.Now();
   tick_.StartAt(now + options_.tick);
   if (now >= alive_at_) SendAlive(now);

@@ -50,6 +50,7 @@
 #include "lib/metadata/leader/peers/registration.h"
 #include "lib/metadata/leader/peers/restricted_peers.h"
 #include "lib/metadata/leader/peers/security_orders.h"
+#include "lib/metadata/leader/restore/metadata_copies.h"
 #include "lib/metadata/leader/restore/metadata_copy_sender.h"
 #include "lib/metadata/leader/restore/restoration.h"
 #include "lib/metadata/leader/restore/rollback_guard.h"
@@ -109,6 +110,8 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   ChangedBlockQueries& changed_block_queries() { return changed_block_queries_; }
   DriveOrders& drive_orders() { return drive_orders_; }
   HostOrders& host_orders() { return host_orders_; }
+  MetadataCopies& metadata_copies() { return metadata_copies_; }
+  const MetadataCopies& metadata_copies() const { return metadata_copies_; }
   RestoredSecurity& restored_security() { return restoration_.security(); }
   const RestoredSecurity& restored_security() const { return restoration_.security(); }
 
@@ -142,6 +145,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
  private:
   void OnApplied(const Command& command, const Outcome& outcome,
                  uint64_t generation_before) override;
+  void Submit(Command command, Done done);
   void TellOf(const Events& events);
   void Changed();  // something may have to be decided, told or finished: once a turn
   void Settle();
@@ -196,6 +200,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   HorizonOrders horizon_orders_{context_};
   PaceOrders pace_orders_{context_};
   MetadataCopySender metadata_copy_sender_{context_};
+  MetadataCopies metadata_copies_{context_};
   // Volumes.
   LineOrders line_orders_{context_};
   Snapshots snapshots_{context_, line_orders_.progress()};
@@ -211,6 +216,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
 
   env::Starvation starvation_{reactor_.clock(), context_.sink};
   uint64_t scrub_orders_ = 0;  // the id of the last
+  bool is_replaced_ = false;   // see Options::on_state_replaced
   bool settle_posted_ = false;
   Instant alive_at_;  // when peers get the next sign of life
   env::Timer tick_;

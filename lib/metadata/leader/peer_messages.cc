@@ -21,7 +21,7 @@ void Leader::OnLinkGone(control::Peer* link, bool refused) {
   const std::shared_ptr<PeerState> state = peers_.StateOf(link);
   if (state == nullptr) return;
   peers_.Remove(link);
-  if (!state->registered) return;
+  if (!state->registered || is_replaced_) return;
   if (state->kind == PeerKind::kNode) {
     live_.SetUp(live_.FactsOfNode(state->id), false);
     if (!host_orders_.nodes_are_stopping()) ejection_.OnNodeGone(state->id, refused);
@@ -40,7 +40,7 @@ void Leader::OnPeerMessage(control::Peer* peer, const ToMetadata& message) {
 
 void Leader::OnLinkMessage(control::Peer* link, const ToMetadata& message) {
   const std::shared_ptr<PeerState> state = peers_.StateOf(link);
-  if (state == nullptr) return;
+  if (state == nullptr || is_replaced_) return;
   if (message.message_case() == ToMetadata::kRegister) {
     registration_.OnRegister(state, message.register_());
     return;
@@ -91,6 +91,9 @@ void Leader::OnNodeMessage(const PeerState& peer, const ToMetadata& message) {
       return line_orders_.OnKept(peer, message.lines_kept());
     case ToMetadata::kLinesHere:
       return restoration_.OnLinesHere(peer, message.lines_here());
+    case ToMetadata::kCopy:
+      restoration_.fetcher().OnAnswer(peer, message.copy());
+      return metadata_copies_.OnAnswer(peer, message.copy());
     case ToMetadata::kMarks:
       return changed_block_queries_.OnAnswer(message.marks());
     case ToMetadata::kSpace:
@@ -135,6 +138,7 @@ void Leader::OnHeartbeat(const PeerState& peer, const Heartbeat& message) {
     const DiskRoom* before = live_.room(room.disk());
     if (before != nullptr && before->scrub_order() != room.scrub_order()) Changed();
     live_.SetRoom(room);
+    if (room.metadata_copy_damaged()) metadata_copies_.OnDamaged(room.disk());
     automatic_recovery_.OnReport(room);
     DropStrayCopies(context_, peer, room);
     slow_orders_.Heard(peer.id, room);
@@ -202,6 +206,8 @@ void Leader::WelcomeNode(const PeerState& peer) {
   drive_orders_.OnNodeHere(peer, disks);
   pace_orders_.OnNodeHere(peer.id);
   metadata_copy_sender_.OnNodeHere(peer);
+  metadata_copies_.OnNodeHere(peer);
+  restoration_.fetcher().OnNodeHere(peer);
 }
 
 // Holds and fills go on where they were (9.3); a new process has new sessions, and no fill.

@@ -35,7 +35,7 @@ std::vector<std::string> WhoLacksLevel(const Records& r, uint32_t level) {
 
 absl::Status CheckRaise(const Records& r, const RaiseClusterLevel& c) {
   std::vector<std::string> names = WhoLacksLevel(r, c.to());
-  if (names.empty()) return absl::OkStatus();
+  if (names.empty() || (c.was_raised() && r.cluster.restoring())) return absl::OkStatus();
   const std::string id = names.front().substr(names.front().find(' ') + 1);
   const remedy::Step forget = names.front().starts_with("node ")
                                   ? remedy::Step("storpoolctl service node $0 forget", id)

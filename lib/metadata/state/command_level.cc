@@ -38,6 +38,8 @@ uint32_t LevelOfKind(const Command& command) {
       return model::kRestrictedHostsLevel;
     case Command::kUpdateHistory:
       return model::kHistoriesLevel;
+    case Command::kTakeCopy:
+      return model::kWholeCopyLevel;
     case Command::kChangeSecurity:
       return model::kKeysLevel;
     case Command::kUndeleteVolume:
@@ -95,6 +97,7 @@ uint32_t LevelOfFields(const Command& command) {
   const TemplateUpdateRequest& template_update = command.update_template().update();
   const VolumeUpdateRequest& update = command.update_volume().update();
   const Attach& attach = command.attach();
+  needs(model::kWholeCopyLevel, command.by_operator());
   needs(model::kRequestIdFieldLevel, command.has_request());
   needs(kVersionsLevel, !update.run_if_version_is().empty() ||
                             !command.delete_volume().remove().run_if_version_is().empty());

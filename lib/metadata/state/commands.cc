@@ -8,6 +8,19 @@
 namespace storpool::metadata {
 namespace {
 
+absl::Status ApplyToRestore(Records& r, const Command& command, Outcome& out) {
+  switch (command.what_case()) {
+    case Command::kRecordsFound:
+      return Apply(r, command.records_found(), out);
+    case Command::kTakeCopy:
+      return Apply(r, command.take_copy(), out);
+    case Command::kAdoptForgotten:
+      return Apply(r, command.adopt_forgotten(), out);
+    default:
+      return absl::UnimplementedError("nothing applies this command");
+  }
+}
+
 absl::Status ApplyToVolumes(Records& r, const Command& command, Outcome& out) {
   switch (command.what_case()) {
     case Command::kCreateVolume:
@@ -68,14 +81,10 @@ absl::Status ApplyToVolumes(Records& r, const Command& command, Outcome& out) {
       return Apply(r, command.enroll_host(), out);
     case Command::kAdvancePolicy:
       return Apply(r, command.advance_policy(), out);
-    case Command::kRecordsFound:
-      return Apply(r, command.records_found(), out);
-    case Command::kAdoptForgotten:
-      return Apply(r, command.adopt_forgotten(), out);
     case Command::kKeyValue:
       return Apply(r, command.key_value(), out);
     default:
-      return absl::UnimplementedError("nothing applies this command");
+      return ApplyToRestore(r, command, out);
   }
 }
 
@@ -176,15 +185,17 @@ absl::Status Apply(Records& r, const Command& command, Outcome& out) {
         "there is no cluster yet; create one with 'storpoolctl metadata init'");
   }
   SP_RETURN_IF_ERROR(CheckRestored(r, command));
-  if (!command.has_request()) return ApplyOne(r, command, out);
-  const absl::StatusOr<const RequestRecord*> done = FindDone(r, command.request());
-  if (!done.ok()) return done.status();
-  if (*done != nullptr) {
-    out.result = (*done)->result();
-    return absl::OkStatus();
+  if (command.has_request()) {
+    const absl::StatusOr<const RequestRecord*> done = FindDone(r, command.request());
+    if (!done.ok()) return done.status();
+    if (*done != nullptr) {
+      out.result = (*done)->result();
+      return absl::OkStatus();
+    }
   }
   SP_RETURN_IF_ERROR(ApplyOne(r, command, out));
-  KeepDone(r, command.request(), out.result);
+  if (command.has_request()) KeepDone(r, command.request(), out.result);
+  if (command.by_operator() && r.cluster.restoring()) r.to_repeat.Put(r.to_repeat.size(), command);
   return absl::OkStatus();
 }
 

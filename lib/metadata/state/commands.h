@@ -127,7 +127,8 @@ absl::Status Apply(Records& r, const KeyValueChangeRequest& c, Outcome& out);
 absl::Status Apply(Records& r, const LinesFound& c, Outcome& out);
 absl::Status Apply(Records& r, const RecordsFound& c, Outcome& out);
 
-// apply_rollback.cc, forgotten.cc
+// apply_take_copy.cc, apply_rollback.cc, forgotten.cc
+absl::Status Apply(Records& r, const TakeCopy& c, Outcome& out);
 absl::Status Apply(Records& r, const BeginRestore& c, Outcome& out);
 absl::Status Apply(Records& r, const RollbackConfirmRequest& c, Outcome& out);
 absl::Status Apply(Records& r, const ForgottenAdoptRequest& c, Outcome& out);

@@ -20,8 +20,9 @@ constexpr Duration kAskAgain = Duration::Seconds(1);
 constexpr Duration kNoteOnsets = Duration::Seconds(10);
 constexpr Duration kLogStallEvery = Duration::Seconds(15);
 
-metadata::Options WithTerm(metadata::Options options, uint64_t term) {
+metadata::Options WithTerm(metadata::Options options, uint64_t term, std::function<void()> again) {
   options.term = term;
+  options.on_state_replaced = std::move(again);
   return options;
 }
 
@@ -29,7 +30,7 @@ metadata::Options WithTerm(metadata::Options options, uint64_t term) {
 
 Daemon::Led::Led(Daemon& daemon, uint64_t term)
     : leader(daemon.reactor_, *daemon.replica_, daemon.log_, daemon.sink_,
-             WithTerm(daemon.settings_.leader, term)),
+             WithTerm(daemon.settings_.leader, term, [&daemon, term] { daemon.LeadAgain(term); })),
       admin(leader, daemon.reactor_.clock(), daemon.self_),
       commands(admin, daemon.log_),
       onsets(daemon.reactor_, [this] {
@@ -121,6 +122,13 @@ absl::Status Daemon::LeadHere(uint64_t term) {
   elsewhere_.reset();
   router_.LeadHere(led_->leader);
   return absl::OkStatus();
+}
+
+void Daemon::LeadAgain(uint64_t term) {
+  sink_.Log(env::LogLevel::kInfo, kComponent, "continues from a newer state that the disks have");
+  LeadElsewhere("");
+  const absl::Status started = LeadHere(term);
+  if (!started.ok()) CheckFailed(started.ToString().c_str(), __FILE__, __LINE__);
 }
 
 void Daemon::LeadElsewhere(const std::string& address) {

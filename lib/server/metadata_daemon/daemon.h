@@ -82,6 +82,7 @@ class Daemon {
   using BackupPieces = api::Commands::BackupPieces;
 
   MetadataStatusAnswer Status() const;
+  void LeadAgain(uint64_t term);
   void LogStall();
   void OnGap();
   void AskForState();

@@ -41,7 +41,11 @@ struct Options {
   env::KeyValueStore* own_store = nullptr;
   // Draws the id of a history (6.18). Without it the id depends on the clock and the state alone.
   std::function<uint64_t()> random = nullptr;
-  // For restricted hosts. Without `keys` the cluster's first secret counts.
+  // A copy from the disks has replaced the state. What the leader remembers is of the former one,
+  // so it does nothing more: its owner makes a new one, here if it likes.
+  std::function<void()> on_state_replaced = nullptr;
+  // For restricted hosts and the copy on the disks. Without `keys` the cluster's first secret
+  // counts.
   std::function<ClusterKeys()> keys = nullptr;
   std::function<std::string(const ClusterKey&)> authority_key = nullptr;  // public, of its CA
 };

@@ -2,12 +2,9 @@
 
 #include <utility>
 
-#include "lib/base/check.h"
-#include "lib/env/memory/memory_key_value.h"
 #include "lib/metadata/state/access/projects.h"
 #include "lib/metadata/state/access/restricted_hosts.h"
 #include "lib/metadata/state/cluster/hosts.h"
-#include "lib/metadata/state/restore/metadata_copy.h"
 #include "lib/metadata/state/volumes/lines.h"
 
 namespace storpool::metadata {
@@ -129,16 +126,17 @@ void AddDetaches(const Records& copy, const Records& own, std::vector<Command>& 
 
 }  // namespace
 
-absl::StatusOr<CopyContents> ReadMetadataCopy(const Ark& copy, const Records& own) {
-  env::MemoryKeyValueStore store;
-  Records records;
-  SP_RETURN_IF_ERROR(LoadMetadataCopy(copy, store, records));
-  SecurityOfCopy security{records.cluster.locked(), records.cluster.security(), {}};
-  for (const auto& [key, token] : records.tokens.all()) security.tokens.push_back(token);
-  AddProjectChanges(records, own, security.tenant_changes);
-  AddDetaches(records, own, security.tenant_changes);
-  AddHostChanges(records, own, security.tenant_changes);
-  return CopyContents{LinesOfCopy(records, own), RecordsOfCopy(records, own), std::move(security)};
+SecurityOfCopy AccessOfCopy(const Records& copy, const Records& own) {
+  SecurityOfCopy security{copy.cluster.locked(), copy.cluster.security(), {}};
+  for (const auto& [key, token] : copy.tokens.all()) security.tokens.push_back(token);
+  AddProjectChanges(copy, own, security.tenant_changes);
+  AddDetaches(copy, own, security.tenant_changes);
+  AddHostChanges(copy, own, security.tenant_changes);
+  return security;
+}
+
+CopyContents ContentsOfCopy(const Records& copy, const Records& own) {
+  return {LinesOfCopy(copy, own), RecordsOfCopy(copy, own)};
 }
 
 }  // namespace storpool::metadata

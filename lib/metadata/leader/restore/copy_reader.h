@@ -1,9 +1,9 @@
-// Restore mode: what a newer metadata copy from the disks adds to the state (design 6.16).
+// Restore mode: what a newer metadata copy adds to the state, where it does not replace it (design
+// 6.16). New kinds of records get no code here, unless they grant access.
 #pragma once
 
 #include <vector>
 
-#include "absl/status/statusor.h"
 #include "lib/metadata/leader/restore/restored_security.h"
 #include "lib/metadata/state/core/records.h"
 
@@ -13,9 +13,10 @@ struct CopyContents {
   // Includes lines that no node has, because their volumes were never written, and deletions.
   std::vector<Line> lines;
   std::vector<RecordsFound> records;  // one record each; nodes precede their disks
-  SecurityOfCopy security;
 };
 
-absl::StatusOr<CopyContents> ReadMetadataCopy(const Ark& copy, const Records& own);
+CopyContents ContentsOfCopy(const Records& copy, const Records& own);
+// A copy of the scope ACCESS is enough.
+SecurityOfCopy AccessOfCopy(const Records& copy, const Records& own);
 
 }  // namespace storpool::metadata

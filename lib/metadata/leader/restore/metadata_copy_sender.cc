@@ -1,11 +1,12 @@
 #include "lib/metadata/leader/restore/metadata_copy_sender.h"
 
 #include <algorithm>
-#include <span>
 #include <utility>
 
+#include "lib/metadata/leader/restore/changed_keys.h"
 #include "lib/metadata/state/core/keys.h"
 #include "lib/metadata/state/restore/metadata_copy.h"
+#include "lib/model/cluster_level.h"
 #include "lib/model/metadata_copy.h"
 
 namespace storpool::metadata {
@@ -22,16 +23,6 @@ constexpr uint32_t kMetadataCopyLevel = 3;
 bool StoresMetadataCopy(const PeerState& peer) {
   return peer.registered && peer.kind == PeerKind::kNode &&
          peer.hello.node().cluster_level_max() >= kMetadataCopyLevel;
-}
-
-// The batch also has the earlier commands of this turn. Each ends by putting its index.
-std::span<const env::KeyValueBatch::Change> ChangesOfLastCommand(const env::KeyValueBatch& batch) {
-  const std::span all(batch.changes());
-  size_t first = all.size();
-  for (int ends = 0; first > 0; --first) {
-    if (all[first - 1].key == kAppliedKey && ++ends == 2) break;
-  }
-  return all.subspan(first);
 }
 
 }  // namespace
@@ -54,6 +45,10 @@ void MetadataCopySender::OnNodeHere(const PeerState& peer) {
 
 void MetadataCopySender::Tick(Instant now) {
   const State& state = context_.state;
+  if (state.cluster_level() >= model::kWholeCopyLevel) {
+    base_ = {};
+    return changes_.clear();
+  }
   if (now < send_at_ || state.cluster().restoring() || !state.records().batch.empty()) return;
   if (!has_news_ && lacking_.empty()) return;
   Ark changes;

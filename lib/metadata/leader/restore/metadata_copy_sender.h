@@ -1,5 +1,5 @@
-// Sends nodes the metadata copy for their disks (design 6.13): a base, and at most once a second
-// all changes since. A new base replaces both when the changes have grown large.
+// Below feature level 6, sends nodes the metadata copy (design 6.13): a base, and at most once a
+// second all changes since. A new base replaces both when the changes have grown large.
 //
 // Invariant: base and changes together are the state after one command. Nothing is sent during a
 // restore.

@@ -6,8 +6,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "lib/control/convert.h"
+#include "lib/env/memory/memory_key_value.h"
 #include "lib/metadata/leader/restore/copy_reader.h"
+#include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/restore/found_lines.h"
 #include "lib/metadata/state/restore/metadata_copy.h"
 #include "lib/metadata/state/restore/restoring.h"
@@ -23,8 +26,14 @@ constexpr size_t kReportBytesPerCommand = 256 << 10;
 void Restoration::Start(Instant now) {
   hear_clients_until_ = now + context_.options.hear_clients;
   have_spoken_.clear();
-  copy_version_ = 0;
+  copy_version_ = access_version_ = 0;
   security_.OnRestoreBegins();
+  fetcher_.Start();
+  if (state_.cluster().missing_from_copy().empty()) return;
+  context_.AddAlarm(
+      "metadata",
+      absl::StrCat("was restored without the ",
+                   absl::StrJoin(state_.cluster().missing_from_copy(), ", "), ": set them again"));
 }
 
 void Restoration::OnLinesHere(const PeerState& peer, const LinesHere& message) {
@@ -58,21 +67,37 @@ void Restoration::TakeCopy(const PeerState& peer) {
   const std::optional<Ark> copy = ParseMetadataCopy(notes.mapped().base, notes.mapped().changes);
   if (!copy) return;
   if (copy->version() <= std::max(copy_version_, RestoredVersion(state_))) {
-    return security_.OnCopy(peer.id, std::nullopt);
+    return security_.OnCopy(peer.id);
   }
-  const absl::StatusOr<CopyContents> contents = ReadMetadataCopy(*copy, state_);
-  if (!contents.ok()) {
+  env::MemoryKeyValueStore store;
+  Records records;
+  if (const absl::Status loaded = LoadMetadataCopy(*copy, store, records); !loaded.ok()) {
     return context_.AddAlarm(NameOf(peer), absl::StrCat("has a metadata copy that cannot be used: ",
-                                                        std::string(contents.status().message())));
+                                                        std::string(loaded.message())));
   }
-  copy_version_ = copy->version();
-  security_.OnCopy(peer.id, contents->security);
-  for (const Line& line : contents->lines) AddLine(peer, line);
-  for (const RecordsFound& record : contents->records) {
+  security_.OnCopy(peer.id);
+  Merge(peer, records, copy->version(), MetadataCopyExtent::WHOLE);
+}
+
+void Restoration::Merge(const PeerState& peer, const Records& copy, uint64_t version,
+                        CopyScope scope) {
+  if (version > access_version_) security_.Reach(AccessOfCopy(copy, state_));
+  access_version_ = std::max(access_version_, version);
+  if (scope == MetadataCopyExtent::ACCESS) {
+    return context_.AddAlarm("metadata",
+                             "was restored to an outdated state, because only access records "
+                             "fitted into the copy on the disks: repeat later changes, and see "
+                             "'metadata forgotten'");
+  }
+  copy_version_ = std::max(copy_version_, version);
+  const CopyContents contents = ContentsOfCopy(copy, state_);
+  for (const Line& line : contents.lines) AddLine(peer, line);
+  for (const RecordsFound& record : contents.records) {
     Command part;
     *part.mutable_records_found() = record;
     Add(part);
   }
+  Flush();
 }
 
 void Restoration::AddLine(const PeerState& peer, const Line& line) {
@@ -105,12 +130,24 @@ void Restoration::Flush() {
 
 // Clients come back as soon as nodes do, but nobody knows of all of them: they get some time.
 void Restoration::Tick(Instant now) {
-  if (now < hear_clients_until_ || security_.is_busy()) return;
+  Continue();
+  if (state_.cluster().restoring()) {
+    for (const uint32_t node : fetcher_.NodesWithCopy()) security_.OnCopy(node);
+  }
+  if (now < hear_clients_until_ || security_.is_busy() || fetcher_.is_busy()) return;
   for (const uint32_t node : std::exchange(have_spoken_, {})) {
     Command command;
     command.mutable_lines_found()->set_node(node);
     context_.propose(std::move(command), [](absl::StatusOr<CommandResult>) {});
   }
+}
+
+absl::Status Restoration::Check(const Command& command) const {
+  // To forget the last awaited node ends restore mode.
+  if (!fetcher_.is_replacing() && !(command.has_forget_service() && fetcher_.is_reading())) {
+    return absl::OkStatus();
+  }
+  return BusyForNow("metadata is taking its newest state from the disks; try again");
 }
 
 bool Restoration::TakeEnd() {

@@ -77,9 +77,8 @@ void RestoredSecurity::OnRestoreBegins() {
   with_copy_.clear();
 }
 
-void RestoredSecurity::OnCopy(uint32_t node, std::optional<SecurityOfCopy> newer) {
-  with_copy_.insert(node);
-  if (newer) wanted_ = std::move(newer);
+void RestoredSecurity::Reach(SecurityOfCopy wanted) {
+  wanted_ = std::move(wanted);
   Propose();
 }
 

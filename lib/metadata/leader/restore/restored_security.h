@@ -28,8 +28,8 @@ class RestoredSecurity {
   explicit RestoredSecurity(const Context& context);
 
   void OnRestoreBegins();
-  // A node has a metadata copy. `newer` is none if the state or another copy is at least as new.
-  void OnCopy(uint32_t node, std::optional<SecurityOfCopy> newer);
+  void OnCopy(uint32_t node) { with_copy_.insert(node); }
+  void Reach(SecurityOfCopy wanted);
   // Restore mode must not end meanwhile.
   bool is_busy() const { return proposed_ > 0; }
   void OnRestoreEnds();

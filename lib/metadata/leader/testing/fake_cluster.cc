@@ -40,12 +40,22 @@ void FakeCluster::StartLeader() {
   leader_.reset();  // It uses the replica to its end.
   ++options.term;
   options.own_store = &own_store;
+  options.on_state_replaced = [this] { ReplaceLeader(); };
   log_ = std::make_unique<UntrimmedLog>(reactor, &medium);
   replica_ = std::make_unique<Replica>(store, *log_, sink_);
   ASSERT_TRUE(replica_->Start([] { ADD_FAILURE() << "the state is older than the log"; }).ok());
   leader_ = std::make_unique<Leader>(reactor, *replica_, *log_, sink_, options);
   ASSERT_TRUE(leader_->Start().ok());
   reactor.RunUntilIdle();
+}
+
+// At the same address, which tests may hold.
+void FakeCluster::ReplaceLeader() {
+  std::destroy_at(leader_.get());
+  std::construct_at(leader_.get(), reactor, *replica_, *log_, sink_, options);
+  for (auto& [id, n] : nodes_) n->Close();
+  for (auto& [id, c] : clients_) c->Close();
+  ASSERT_TRUE(leader_->Start().ok());
 }
 
 void FakeCluster::StopLeader() {

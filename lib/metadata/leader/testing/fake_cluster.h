@@ -117,6 +117,14 @@ class FakeNode : public FakePeer {
   std::vector<SlowDisk> slow_orders;
   PaceOrder pace;  // the last
   std::string ark_base, ark_changes;
+  struct Copy {
+    StoredMetadataCopy stored;
+    std::string bytes, next_bytes;
+  };
+  std::map<uint32_t, Copy> copies;  // by disk
+  bool keeps_copy = true;           // else it does not answer the orders
+  bool is_full = false;             // for new streams
+  uint64_t copy_bytes_written = 0;
   std::set<uint64_t> dropped_lineages;
   std::set<uint32_t> former_chains;
   std::map<uint32_t, Horizon> horizons;
@@ -134,6 +142,8 @@ class FakeNode : public FakePeer {
   void TryOpen();
   void TakeOpened(const ChainConfig& config);
   void ReportChainsAndCopy();
+  void TakeCopy(const FromMetadata& message);
+  void FollowCopyOrder(const MetadataCopyOrder& order);
   void AnswerRaises();
   void KeepRevocations();
   void AnswerMarks(const MarksOrder& order);
@@ -230,6 +240,7 @@ class FakeCluster {
   friend class FakePeer;
   friend class FakeNode;
   void Pump();
+  void ReplaceLeader();
   void CheckRules();
   void CheckLayers();
 

@@ -169,6 +169,7 @@ Register FakeNode::Hello() {
   hello.mutable_node()->set_fault_set(fault_set);
   hello.mutable_node()->set_cluster_level_max(cluster_level_max);
   for (const DiskHere& disk : disks) {
+    if (copies[disk.id()].stored.stream() != 0) *hello.add_copies() = copies[disk.id()].stored;
     DiskHere& here = *hello.mutable_node()->add_disks();
     here = disk;
     for (const auto& [raw, held] : chains) {
@@ -188,10 +189,7 @@ void FakeNode::NewLife() {
 void FakeNode::Take(const FromMetadata& message) {
   if (message.has_drive()) drive_orders.push_back(message.drive());
   if (message.has_pace()) pace = message.pace();
-  if (message.has_ark()) {
-    std::string& note = message.ark().of_changes() ? ark_changes : ark_base;
-    note = note.substr(0, message.ark().offset_bytes()) + message.ark().data();
-  }
+  TakeCopy(message);
   if (message.has_scrub() && follows_scrub_orders) scrub_order = message.scrub();
   if (message.registered().has_copy_above_version()) ReportChainsAndCopy();
   if (message.registered().restoring()) {
@@ -254,21 +252,6 @@ void FakeNode::Take(const FromMetadata& message) {
     }
     dropped_lineages.insert(message.drop().lineages().begin(), message.drop().lineages().end());
   }
-}
-
-void FakeNode::ReportChainsAndCopy() {
-  ToMetadata message;
-  LinesHere& here = *message.mutable_lines_here();
-  here.set_more(true);
-  here.mutable_copy()->set_data(ark_base);
-  Say(message);
-  here.mutable_copy()->set_of_changes(true);
-  here.mutable_copy()->set_data(ark_changes);
-  for (const auto& [raw, held] : chains) {
-    NamedConfig& config = *here.add_configs();
-    *config.mutable_last_opened() = *config.mutable_named() = held.opened;
-  }
-  Say(message);
 }
 
 void FakeNode::SayLines() {

@@ -21,48 +21,18 @@ using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
 using RecordTypes = std::map<std::string, const Message*>;  // by kind; nullptr: plain text
 
-template <class Key, class Record>
-RecordTypes::value_type TypeOf(Collection<Key, Record> Records::*collection) {
-  Records scratch;
-  (scratch.*collection).Put(Key(), Record());
-  return {KindOfKey(scratch.batch.changes().front().key), &Record::default_instance()};
-}
-
 const RecordTypes& AllRecordTypes() {
-  using R = Records;
-  static const auto* const all = new RecordTypes{{kClusterKey, &ClusterRecord::default_instance()},
-                                                 {kAppliedKey, nullptr},
-                                                 {kDigestKey, nullptr},
-                                                 {kSectionPrefix, nullptr},
-                                                 TypeOf(&R::hosts),
-                                                 TypeOf(&R::nodes),
-                                                 TypeOf(&R::disks),
-                                                 TypeOf(&R::clients),
-                                                 TypeOf(&R::groups),
-                                                 TypeOf(&R::templates),
-                                                 TypeOf(&R::tables),
-                                                 TypeOf(&R::chains),
-                                                 TypeOf(&R::volumes),
-                                                 TypeOf(&R::lines),
-                                                 TypeOf(&R::layers),
-                                                 TypeOf(&R::removed),
-                                                 TypeOf(&R::lost_lines),
-                                                 TypeOf(&R::forgotten),
-                                                 TypeOf(&R::found_tables),
-                                                 TypeOf(&R::found_chains),
-                                                 TypeOf(&R::operations),
-                                                 TypeOf(&R::fills),
-                                                 TypeOf(&R::buckets),
-                                                 TypeOf(&R::attachments),
-                                                 TypeOf(&R::fences),
-                                                 TypeOf(&R::drops),
-                                                 TypeOf(&R::formers),
-                                                 TypeOf(&R::requests),
-                                                 TypeOf(&R::tokens),
-                                                 TypeOf(&R::iscsi),
-                                                 TypeOf(&R::reservations),
-                                                 TypeOf(&R::projects),
-                                                 TypeOf(&R::revocations)};
+  static const auto* const all = [] {
+    auto* types = new RecordTypes{{kClusterKey, &ClusterRecord::default_instance()},
+                                  {kAppliedKey, nullptr},
+                                  {kDigestKey, nullptr},
+                                  {kSectionPrefix, nullptr}};
+    const Records records;
+    for (const AnyCollection* one : records.collections.all) {
+      types->emplace(one->prefix(), &one->prototype());
+    }
+    return types;
+  }();
   return *all;
 }
 

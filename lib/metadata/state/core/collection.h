@@ -5,10 +5,14 @@
 // keeps an index of the records: so no caller can forget that.
 #pragma once
 
+#include <google/protobuf/message.h>
+
 #include <functional>
 #include <map>
 #include <string>
+#include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "lib/base/check.h"
@@ -17,16 +21,49 @@
 
 namespace storpool::metadata {
 
+// For code that treats all kinds of records alike.
+class AnyCollection {
+ public:
+  virtual ~AnyCollection() = default;
+  virtual const std::string& prefix() const = 0;
+  virtual const google::protobuf::Message& prototype() const = 0;
+  virtual size_t size() const = 0;
+  // Of its keys and values in the store.
+  virtual uint64_t bytes() const = 0;
+  // Once, before anything is put.
+  virtual absl::Status Load(const env::KeyValueStore& store) = 0;
+  // Key and value as in the store. Only what is valid may be put.
+  virtual bool IsValid(std::string_view key, std::string_view value) const = 0;
+  virtual void PutEncoded(std::string_view key, std::string_view value) = 0;
+  virtual void Clear() = 0;
+};
+
+// What the collections of one state share.
+struct Collections {
+  env::KeyValueBatch& batch;
+  std::vector<AnyCollection*> all = {};  // in order of construction
+
+  // nullptr if the key is of none.
+  AnyCollection* OfKey(std::string_view key) const {
+    for (AnyCollection* one : all) {
+      if (key.starts_with(one->prefix())) return one;
+    }
+    return nullptr;
+  }
+};
+
 // Key: an unsigned integer or a pair of them (keys.h). Record: a protobuf message.
 template <class Key, class Record>
-class Collection {
+class Collection final : public AnyCollection {
  public:
   // Hears of each record that was loaded, put or erased, as it was and as it is now. nullptr: it
   // was not there, or is not there any more.
   using OnChange = std::function<void(Key key, const Record* before, const Record* now)>;
 
-  Collection(std::string prefix, env::KeyValueBatch& batch, OnChange on_change = nullptr)
-      : prefix_(std::move(prefix)), batch_(batch), on_change_(std::move(on_change)) {}
+  Collection(std::string prefix, Collections& collections, OnChange on_change = nullptr)
+      : prefix_(std::move(prefix)), batch_(collections.batch), on_change_(std::move(on_change)) {
+    collections.all.push_back(this);
+  }
   Collection(const Collection&) = delete;
   Collection& operator=(const Collection&) = delete;
 
@@ -46,6 +83,7 @@ class Collection {
     const auto erased = records_.extract(key);
     if (erased.empty()) return;
     batch_.Delete(prefix_ + EncodeKey(key));
+    value_bytes_ -= erased.mapped().ByteSizeLong();
     if (on_change_) on_change_(key, &erased.mapped(), nullptr);
   }
   // Erases all records, and returns them.
@@ -55,15 +93,33 @@ class Collection {
     return taken;
   }
 
-  // Once, before anything is put.
-  absl::Status Load(const env::KeyValueStore& store) {
+  const std::string& prefix() const override { return prefix_; }
+  const google::protobuf::Message& prototype() const override { return Record::default_instance(); }
+  size_t size() const override { return records_.size(); }
+  uint64_t bytes() const override {
+    return value_bytes_ + size() * (prefix_.size() + EncodeKey(Key()).size());
+  }
+  bool IsValid(std::string_view key, std::string_view value) const override {
+    Key k{};
+    Record record;
+    return Decode(key, value, k, record);
+  }
+  void PutEncoded(std::string_view key, std::string_view value) override {
+    Key k{};
+    Record record;
+    SP_CHECK(Decode(key, value, k, record));
+    Put(k, std::move(record));
+  }
+  void Clear() override {
+    while (!records_.empty()) Erase(records_.rbegin()->first);
+  }
+  absl::Status Load(const env::KeyValueStore& store) override {
     SP_CHECK(records_.empty());
     absl::Status parsed;
     const auto take = [&](std::string_view key, std::string_view value) {
       Key k{};
       Record record;
-      if (!DecodeKey(key.substr(prefix_.size()), k) ||
-          !record.ParseFromArray(value.data(), static_cast<int>(value.size()))) {
+      if (!Decode(key, value, k, record)) {
         parsed = absl::DataLossError("metadata store: the record " + std::string(key) +
                                      " is damaged; restore a backup");
         return false;
@@ -76,8 +132,13 @@ class Collection {
   }
 
  private:
+  bool Decode(std::string_view key, std::string_view value, Key& k, Record& record) const {
+    return DecodeKey(key.substr(prefix_.size()), k) &&
+           record.ParseFromArray(value.data(), static_cast<int>(value.size()));
+  }
   void Keep(Key key, Record record) {
     const auto [it, added] = records_.try_emplace(key);
+    value_bytes_ += record.ByteSizeLong() - it->second.ByteSizeLong();
     std::swap(it->second, record);
     if (on_change_) on_change_(key, added ? nullptr : &record, &it->second);
   }
@@ -86,6 +147,7 @@ class Collection {
   env::KeyValueBatch& batch_;
   const OnChange on_change_;
   std::map<Key, Record> records_;
+  uint64_t value_bytes_ = 0;
 };
 
 }  // namespace storpool::metadata

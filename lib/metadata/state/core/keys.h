@@ -19,6 +19,7 @@
 //   token/VERSION        TokenRecord, likewise
 //   iscsi/0              IscsiSettings       reservations/VOLUME  ScsiReservations
 //   project/NUMBER       Project             revocation/CLIENT    Revocation
+//   staged/NUMBER        CopyBytes           repeat/NUMBER        Command; both in restore mode
 //   section/NAME         version of a section: log index of its last change (design 6.6); a line's
 //                        section has its line version and no record
 #pragma once

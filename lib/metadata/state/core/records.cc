@@ -193,35 +193,37 @@ void IndexHost(Records& r, uint64_t key, const Host* before, const Host* now) {
 }  // namespace
 
 Records::Records()
-    : hosts("host/", batch, std::bind_front(IndexHost, std::ref(*this))),
-      nodes("node/", batch, std::bind_front(IndexService<Node>, std::ref(*this))),
-      disks("disk/", batch),
-      clients("client/", batch, std::bind_front(IndexService<ClientRecord>, std::ref(*this))),
-      groups("group/", batch),
-      templates("template/", batch),
-      tables("table/", batch),
-      chains("chain/", batch),
-      volumes("volume/", batch, std::bind_front(IndexVolume, std::ref(*this))),
-      lines("line/", batch, std::bind_front(IndexLine, std::ref(*this))),
-      layers("layer/", batch, std::bind_front(IndexLayer, std::ref(*this))),
-      removed("removed/", batch),
-      lost_lines("lost/", batch),
-      forgotten("forgotten/", batch),
-      found_tables("found_table/", batch),
-      found_chains("found_chain/", batch),
-      operations("operation/", batch, std::bind_front(IndexOperation, std::ref(*this))),
-      fills("fill/", batch),
-      buckets("bucket/", batch),
-      attachments("attachment/", batch, std::bind_front(IndexAttachment, std::ref(*this))),
-      fences("fence/", batch),
-      drops("drop/", batch),
-      formers("former/", batch),
-      requests("request/", batch, std::bind_front(IndexRequest, std::ref(*this))),
-      tokens("token/", batch),
-      iscsi("iscsi/", batch),
-      reservations("reservations/", batch),
-      projects("project/", batch, std::bind_front(IndexProject, std::ref(*this))),
-      revocations("revocation/", batch) {}
+    : hosts("host/", collections, std::bind_front(IndexHost, std::ref(*this))),
+      nodes("node/", collections, std::bind_front(IndexService<Node>, std::ref(*this))),
+      disks("disk/", collections),
+      clients("client/", collections, std::bind_front(IndexService<ClientRecord>, std::ref(*this))),
+      groups("group/", collections),
+      templates("template/", collections),
+      tables("table/", collections),
+      chains("chain/", collections),
+      volumes("volume/", collections, std::bind_front(IndexVolume, std::ref(*this))),
+      lines("line/", collections, std::bind_front(IndexLine, std::ref(*this))),
+      layers("layer/", collections, std::bind_front(IndexLayer, std::ref(*this))),
+      removed("removed/", collections),
+      lost_lines("lost/", collections),
+      forgotten("forgotten/", collections),
+      found_tables("found_table/", collections),
+      found_chains("found_chain/", collections),
+      operations("operation/", collections, std::bind_front(IndexOperation, std::ref(*this))),
+      fills("fill/", collections),
+      buckets("bucket/", collections),
+      attachments("attachment/", collections, std::bind_front(IndexAttachment, std::ref(*this))),
+      fences("fence/", collections),
+      drops("drop/", collections),
+      formers("former/", collections),
+      requests("request/", collections, std::bind_front(IndexRequest, std::ref(*this))),
+      tokens("token/", collections),
+      iscsi("iscsi/", collections),
+      reservations("reservations/", collections),
+      projects("project/", collections, std::bind_front(IndexProject, std::ref(*this))),
+      revocations("revocation/", collections),
+      staged("staged/", collections),
+      to_repeat("repeat/", collections) {}
 
 Records::ProjectUse Records::UseOf(const std::string& name) const {
   const auto use = project_uses.find(name);
@@ -229,35 +231,7 @@ Records::ProjectUse Records::UseOf(const std::string& name) const {
 }
 
 absl::Status Records::Load(const env::KeyValueStore& store) {
-  SP_RETURN_IF_ERROR(hosts.Load(store));
-  SP_RETURN_IF_ERROR(nodes.Load(store));
-  SP_RETURN_IF_ERROR(disks.Load(store));
-  SP_RETURN_IF_ERROR(clients.Load(store));
-  SP_RETURN_IF_ERROR(groups.Load(store));
-  SP_RETURN_IF_ERROR(templates.Load(store));
-  SP_RETURN_IF_ERROR(tables.Load(store));
-  SP_RETURN_IF_ERROR(chains.Load(store));
-  SP_RETURN_IF_ERROR(volumes.Load(store));
-  SP_RETURN_IF_ERROR(lines.Load(store));
-  SP_RETURN_IF_ERROR(layers.Load(store));
-  SP_RETURN_IF_ERROR(removed.Load(store));
-  SP_RETURN_IF_ERROR(lost_lines.Load(store));
-  SP_RETURN_IF_ERROR(forgotten.Load(store));
-  SP_RETURN_IF_ERROR(found_tables.Load(store));
-  SP_RETURN_IF_ERROR(found_chains.Load(store));
-  SP_RETURN_IF_ERROR(operations.Load(store));
-  SP_RETURN_IF_ERROR(fills.Load(store));
-  SP_RETURN_IF_ERROR(buckets.Load(store));
-  SP_RETURN_IF_ERROR(attachments.Load(store));
-  SP_RETURN_IF_ERROR(fences.Load(store));
-  SP_RETURN_IF_ERROR(drops.Load(store));
-  SP_RETURN_IF_ERROR(formers.Load(store));
-  SP_RETURN_IF_ERROR(requests.Load(store));
-  SP_RETURN_IF_ERROR(tokens.Load(store));
-  SP_RETURN_IF_ERROR(iscsi.Load(store));
-  SP_RETURN_IF_ERROR(reservations.Load(store));
-  SP_RETURN_IF_ERROR(projects.Load(store));
-  SP_RETURN_IF_ERROR(revocations.Load(store));
+  for (AnyCollection* one : collections.all) SP_RETURN_IF_ERROR(one->Load(store));
   const auto known = store.Get(kClusterKey);
   if (known.ok() && !cluster.ParseFromString(*known)) {
     return absl::DataLossError("metadata store: the cluster record is damaged; restore a backup");

@@ -38,6 +38,8 @@ struct Records {
   uint32_t table_chains = 0;  // of the command being applied
   std::string project;        // of the command being applied
 
+  Collections collections{batch};  // Indexes rely on the order of those below.
+
   ClusterRecord cluster;             // without a uuid: there is none yet
   Collection<uint64_t, Host> hosts;  // in order of creation
   Collection<uint64_t, Node> nodes;
@@ -70,6 +72,8 @@ struct Records {
   Collection<uint64_t, ScsiReservations> reservations;  // by volume
   Collection<uint64_t, Project> projects;
   Collection<uint64_t, Revocation> revocations;  // by client
+  Collection<uint64_t, CopyBytes> staged;        // in restore mode: the parts of TakeCopy,
+  Collection<uint64_t, Command> to_repeat;       // and the operator's commands, in order
   std::map<std::string, uint64_t> sections;      // versions; those of lines have their line's
 
   // Of volumes and snapshots that have one, those in deletion not; and of those being made.

@@ -116,9 +116,15 @@ absl::Status Parse(std::string_view body, env::KeyValueBatch& batch, ClusterReco
   };
   SP_RETURN_IF_ERROR(ForEach(body, take));
   if (found.uuid().size() != kUuidBytes) return CutOff();
+  const bool takes_copy = found.level() >= model::kWholeCopyLevel;
+  // Of a restore that did not end: the disks may still have a state that is newer than its backup.
+  if (takes_copy && found.restoring() && found.restored_version() == 0) {
+    found.set_restored_version(found.version_base() - kIdJump);
+  }
+  found.clear_restores_backup_only();
   Jump(found);
   found.set_version_base(found.version_base() + applied);
-  found.set_restoring(!nodes.empty());
+  found.set_restoring(!nodes.empty() || takes_copy);
   found.clear_restore_waits_for();
   for (uint32_t id : nodes) found.add_restore_waits_for(id);
   cluster = found;

@@ -145,7 +145,11 @@ void NoLongerAwait(Records& r, uint32_t node, Outcome& out) {
   cluster = r.cluster;
   cluster.clear_restoring();
   cluster.clear_restored_version();
+  cluster.clear_restores_backup_only();
+  cluster.clear_missing_from_copy();
   PutCluster(r, cluster);
+  r.staged.Clear();
+  r.to_repeat.Clear();
   if (takes_found) EraseUnusedTables(r, out);
   OpenSealed(r, out);
   for (const auto& [id, client] : r.clients.all()) TouchAttachments(r, id, out);
