@@ -12,6 +12,8 @@
 #include "lib/env/memory/memory_key_value.h"
 #include "lib/env/memory/memory_log.h"
 #include "lib/metadata/shared_log/shared_log.h"
+#include "lib/metadata/state/core/keys.h"
+#include "lib/metadata/state/restore/backup.h"
 #include "lib/server/metadata_daemon/daemon.h"
 #include "storpool/v1/metadata_log.pb.h"
 
@@ -50,7 +52,8 @@ class SimMetadata::AtLeader final : public api::Commands {
   SimMetadata& metadata_;
 };
 
-class SimMetadata::Daemon {
+// Its store is its own member, but the daemon writes through it.
+class SimMetadata::Daemon final : private env::KeyValueStore {
  public:
   Daemon(SimMetadata& metadata, std::string host) : metadata_(metadata), host_(std::move(host)) {}
   Daemon(const Daemon& original, std::string host)
@@ -81,6 +84,7 @@ class SimMetadata::Daemon {
       settings.leader.keys = settings.self.keys = [keyring] { return keyring->keys(); };
     }
     settings.elsewhere = [this](const std::string&) {
+      if (life_->daemon != nullptr && metadata_.Leading() == this) ++metadata_.other_lives_;
       return std::make_unique<AtLeader>(metadata_);
     };
     settings.cluster.assign(site.cluster.begin(), site.cluster.end());
@@ -89,7 +93,8 @@ class SimMetadata::Daemon {
     } else {
       life_->log = std::make_unique<env::MemoryLog>(*life_->reactor, &own_log_);
     }
-    life_->daemon = std::make_unique<server::Daemon>(*life_->reactor, state_, *life_->log,
+    env::KeyValueStore& store = *this;
+    life_->daemon = std::make_unique<server::Daemon>(*life_->reactor, store, *life_->log,
                                                      life_->sink, std::move(settings));
     site.log.Add(host_, "starts");
     SP_CHECK(life_->daemon->Start().ok());
@@ -115,6 +120,15 @@ class SimMetadata::Daemon {
     state_.PowerCut(metadata_.site_.world.random());
   }
 
+  const env::MemoryKeyValueStore& state() const { return state_; }
+
+  void BeginAnew(const env::MemoryKeyValueStore& state) {
+    Crash(/*power_lost=*/false);
+    state_ = state;
+    own_log_ = {};
+    term_ = 0;
+  }
+
   void StandStill(bool still) {
     if (!running()) return;
     metadata_.site_.PauseMachine(host_, *life_->reactor, still);
@@ -136,6 +150,17 @@ class SimMetadata::Daemon {
     std::unique_ptr<server::Daemon> daemon;
     bool paused = false;
   };
+
+  absl::StatusOr<std::string> Get(std::string_view key) const override { return state_.Get(key); }
+  absl::Status Write(const env::KeyValueBatch& batch, bool sync) override {
+    if (metadata_.on_write_) metadata_.on_write_(state_, batch);
+    return state_.Write(batch, sync);
+  }
+  absl::Status Scan(
+      std::string_view prefix,
+      const std::function<bool(std::string_view key, std::string_view value)>& fn) const override {
+    return state_.Scan(prefix, fn);
+  }
 
   void StartDashboard() {
     server::Daemon& daemon = *life_->daemon;
@@ -297,12 +322,38 @@ void SimMetadata::TakeImage() {
 }
 
 void SimMetadata::RollBackAll() {
-  lost_lives_ = life();
+  for (const auto& daemon : daemons_) other_lives_ += daemon->term();
   for (const auto& daemon : daemons_) daemon->RollBack();
   if (store_) store_->Restore(store_image_);
 }
 
 void SimMetadata::RollBackOne() { Choose().RollBack(); }
+
+std::string SimMetadata::Backup() const {
+  const auto newest = std::ranges::max_element(daemons_, {}, [](const auto& daemon) {
+    return daemon->state().Get(metadata::kAppliedKey).value_or("");
+  });
+  std::string backup;
+  const auto append = [&backup](std::string_view piece) { backup += piece; };
+  SP_CHECK(metadata::Backup((*newest)->state(), append).ok());
+  return backup;
+}
+
+void SimMetadata::Restore(const std::string& backup, bool backup_only) {
+  env::MemoryKeyValueStore state;
+  SP_CHECK(metadata::Restore(backup, state).ok());
+  metadata::ClusterRecord cluster;
+  SP_CHECK(cluster.ParseFromString(state.Get(metadata::kClusterKey).value_or("")));
+  cluster.set_restores_backup_only(backup_only);
+  env::KeyValueBatch batch;
+  batch.Put(metadata::kClusterKey, cluster.SerializeAsString());
+  SP_CHECK(state.Write(batch, /*sync=*/true).ok());
+  for (const auto& daemon : daemons_) {
+    other_lives_ += daemon->term();
+    daemon->BeginAnew(state);
+  }
+  if (store_) store_->Restore({});
+}
 
 bool SimMetadata::running() const { return Leading() != nullptr; }
 
@@ -324,7 +375,7 @@ dashboard::Dashboard& SimMetadata::dashboard() { return Leading()->dashboard(); 
 
 uint64_t SimMetadata::life() const {
   const Daemon* leading = Leading();
-  return leading == nullptr ? 0 : lost_lives_ + leading->term();
+  return leading == nullptr ? 0 : other_lives_ + leading->term();
 }
 
 absl::StatusOr<metadata::CommandResult> SimMetadata::Do(metadata::Command command) {

@@ -4,9 +4,11 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -49,6 +51,14 @@ class SimMetadata {
   // These stop daemons, and put the image back: of all, or of one among several.
   void RollBackAll();
   void RollBackOne();
+  // As `metadata backup`, of the daemon that has applied most. It need not run.
+  std::string Backup() const;
+  // Stops all daemons, and restores the backup in place of their stores and their log.
+  // `backup_only`: in spite of a newer copy on the disks.
+  void Restore(const std::string& backup, bool backup_only = false);
+  // Before any daemon writes to its store.
+  using OnWrite = std::function<void(const env::KeyValueStore& store, const env::KeyValueBatch&)>;
+  void set_on_write(OnWrite on_write) { on_write_ = std::move(on_write); }
 
   // A daemon leads. Only then may the others below be asked.
   bool running() const;
@@ -62,7 +72,7 @@ class SimMetadata {
   // ended is not answered.
   api::Admin& admin();
   dashboard::Dashboard& dashboard();  // if the site has them
-  // Grows whenever another process or daemon leads.
+  // Grows whenever `leader` and `admin` are replaced, which a restore also does within a term.
   uint64_t life() const;
 
   // Of several: runs a fresh copy of one daemon on another host, in place of any earlier copy.
@@ -83,7 +93,8 @@ class SimMetadata {
   Site& site_;
   std::optional<StoreService> store_;  // of several
   StoreService::Content store_image_;
-  uint64_t lost_lives_ = 0;  // terms repeat after a rollback
+  uint64_t other_lives_ = 0;  // than the terms of the present log
+  OnWrite on_write_;
   std::vector<std::unique_ptr<Daemon>> daemons_;
   std::unique_ptr<Daemon> clone_;
 };
