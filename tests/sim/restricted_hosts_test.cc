@@ -341,7 +341,7 @@ bool IsRevivedByRestore(bool nodes_report) {
   HostileHost host(/*is_restricted=*/true);
   const wire::WriteRequest write = host.Write("own");
   host.change_received = [](const std::string&, FromMetadata& message) {
-    if (message.has_ark()) message.mutable_alive();
+    if (message.has_ark() || message.has_copy()) message.mutable_alive();
   };
   RollBackMetadata(host, [&] { Revoke(host); });
   host.change_received = nullptr;

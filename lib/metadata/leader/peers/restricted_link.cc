@@ -53,6 +53,7 @@ std::optional<MessageClass> ClassOf(ToMetadata::MessageCase kind) {
     case ToMetadata::kLeaving:
     case ToMetadata::kMarks:
     case ToMetadata::kRevocations:
+    case ToMetadata::kCopy:
       return MessageClass::kMembersOnly;
     default:
       return std::nullopt;
@@ -95,6 +96,7 @@ std::optional<MessageClass> ClassOf(FromMetadata::MessageCase kind) {
     case FromMetadata::kDrive:
     case FromMetadata::kPace:
     case FromMetadata::kArk:
+    case FromMetadata::kCopy:
     case FromMetadata::kMarks:
       return MessageClass::kMembersOnly;
     default:
