@@ -34,7 +34,7 @@ constexpr char kUsage[] = R"(Inspects the disks of a stopped node. It never writ
   storpool_disk [-j] rebuild-metadata FOLDER DISK...
                                           rebuild metadata if it and all backups
                                           are lost; FOLDER has the cluster file
-  storpool_disk [-j] summary FILE DISK... write a small file that replaces these
+  storpool_disk [-j] summary FILE DISK... write a file that stands in for these
                                           disks in rebuild-metadata elsewhere
 
 For the user-space NVMe driver, as root:

@@ -50,7 +50,7 @@ absl::StatusOr<metadata::DiskSummaries> Summarize(DiskSession& session,
     const std::vector<offline::OfflineDisk*> disks = session.RecoverAll({path});
     if (disks.empty())
       return absl::UnknownError("nothing was created: stop the disk's node, or leave out " + path);
-    *all.add_disks() = offline::SummaryOf(*disks.front());
+    offline::AddSummary(*disks.front(), all);
   }
   return all;
 }
@@ -94,14 +94,18 @@ DiskExit RebuildMetadata(DiskSession& session, const std::vector<std::string>& w
     absl::StrAppend(&text, rebuilt->chains_without_disk,
                     " chains are on none of these disks, and stay down\n");
   }
+  for (const std::string& missing : rebuilt->missing) {
+    absl::StrAppend(&text, "not recovered: the ", missing, "\n");
+  }
   session.Print({{"folder", folder},
                  {"volumes", rebuilt->volumes},
                  {"snapshots", rebuilt->snapshots},
                  {"chains", rebuilt->chains},
                  {"missingDisks", rebuilt->missing_disks},
-                 {"chainsWithoutDisk", rebuilt->chains_without_disk}},
+                 {"chainsWithoutDisk", rebuilt->chains_without_disk},
+                 {"notRecovered", rebuilt->missing}},
                 text + "start storpool_metadata on it, then all nodes\n");
-  return rebuilt->missing_disks.empty() ? kAllWell : kDamageFound;
+  return rebuilt->missing_disks.empty() && rebuilt->missing.empty() ? kAllWell : kDamageFound;
 }
 
 }  // namespace storpool::cli

@@ -28,7 +28,7 @@ absl::StatusOr<metadata::DiskSummaries> Summarize(const ApplianceOptions& option
     const absl::Status status = disk.ok() ? (*disk)->Recover() : disk.status();
     failure.Update(status);
     if (status.ok()) {
-      *all.add_disks() = offline::SummaryOf(**disk);
+      offline::AddSummary(**disk, all);
     } else {
       options.log->Log(env::LogLevel::kError, "appliance", std::string(status.message()));
     }
@@ -55,6 +55,10 @@ absl::Status RecoverMetadata(const ApplianceOptions& options, bool force,
         "disk ", absl::StrJoin(found.missing_disks, ", "),
         " of this appliance is missing or unreadable; name it too, or use force, which loses the "
         "writes that only it has"));
+  }
+  if (!found.missing.empty()) {
+    options.log->Log(env::LogLevel::kWarning, "appliance",
+                     "recovers without the " + absl::StrJoin(found.missing, ", "));
   }
   env::PosixEntropy entropy;
   embed::ClusterFile cluster{.name = found.cluster_name, .secret = embed::DrawSecret(entropy)};

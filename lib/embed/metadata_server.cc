@@ -59,6 +59,13 @@ class MetadataServer::Impl {
   std::string http_address() const { return listeners_->http_address(); }
 
   absl::Status WaitForServices(const Services& wanted) {
+    absl::Status status = WaitAtLeader(wanted);
+    while (absl::IsAborted(status)) status = WaitAtLeader(wanted);
+    return status;
+  }
+
+  // kAborted: the leader was replaced, as it is in a restore, and has dropped its waits.
+  absl::Status WaitAtLeader(const Services& wanted) {
     return thread_.Await<absl::Status>([&](absl::AnyInvocable<void(absl::Status)> done) {
       const auto all_there = [wanted](const metadata::State& state,
                                       const metadata::LiveView& live) {
@@ -68,7 +75,12 @@ class MetadataServer::Impl {
         return nodes >= wanted.nodes && clients >= wanted.clients;
       };
       if (daemon_->leader() == nullptr) return done(api::NoLeader());
-      daemon_->leader()->WaitUntil(all_there, Duration::Seconds(wanted.seconds), std::move(done));
+      const std::shared_ptr<absl::Status> result(new absl::Status(absl::AbortedError("")),
+                                                 [done = std::move(done)](auto* status) mutable {
+                                                   done(*std::unique_ptr<absl::Status>(status));
+                                                 });
+      daemon_->leader()->WaitUntil(all_there, Duration::Seconds(wanted.seconds),
+                                   [result](const absl::Status& status) { *result = status; });
     });
   }
 

@@ -23,4 +23,11 @@ inline uint64_t MetadataCopyRoomBytes(uint64_t usable_bytes) {
   return std::min(kMetadataCopyRoomBytesMax, usable_bytes / 32);
 }
 
+// Of two MetadataCopyExtent: the newer one, or else the wider one.
+template <class Extent>
+bool IsBetterCopy(const Extent& one, const Extent& other) {
+  return one.version() != other.version() ? one.version() > other.version()
+                                          : one.scope() < other.scope();
+}
+
 }  // namespace storpool::model

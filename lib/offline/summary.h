@@ -7,7 +7,8 @@
 
 namespace storpool::offline {
 
-// Of a disk that is recovered.
-metadata::DiskSummaries::One SummaryOf(OfflineDisk& disk);
+// Of a disk that is recovered. Of the copies from feature level 6 on, `all` keeps the bytes of the
+// best one that can be read.
+void AddSummary(OfflineDisk& disk, metadata::DiskSummaries& all);
 
 }  // namespace storpool::offline

@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <iostream>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
@@ -14,6 +15,7 @@
 #include "lib/api/testing/random_history/random_history.h"
 #include "lib/metadata/leader/testing/store_comparison.h"
 #include "lib/metadata/state/restore/backup.h"
+#include "lib/metadata/state/restore/copy_stream.h"
 
 namespace storpool::api {
 namespace {
@@ -26,7 +28,8 @@ const Names kMethodsThatCannotSucceed = {
     "AuditList",  // The listeners answer it, not Admin.
 };
 const Names kKindsThatCannotOccur = {
-    "digest",  // Only a log that daemons share has one.
+    "digest",   // Only a log that daemons share has one.
+    "staged/",  // These states fit into one command.
 };
 
 // What Restore changes, before any node has reported.
@@ -49,6 +52,32 @@ StoreComparison ComparisonAcrossJumps() {
   });
 }
 
+// What may differ between the newest state and a cluster that runs again after a restore.
+StoreComparison ComparisonAfterRestore() {
+  return StoreComparison({
+      {"applied", {}, "the log begins anew"},
+      {"section/", {}, "versions only grow"},
+      {"cluster",
+       {"version_base", "generation", "next_volume", "next_lineage", "lost_lineages",
+        "layers_above", "next_fence", "last_operation", "next_table", "next_template",
+        "min_generation"},
+       "numbers that were given out later must not be used again"},
+      {"line/", {"version", "since"}, "nodes may have later versions"},
+      {"layer/", {"changed"}, "the version of its line"},
+      {"removed/", {"removed.changed"}, "the version of its line"},
+      {"chain/", {}, "chains open in new epochs, and their relocation goes on"},
+      {"former/", {}, "likewise"},
+      {"node/", {"process"}, "daemons restart"},
+      {"disk/", {"disk.incarnation"}, "likewise"},
+      {"cluster", {"security.left_behind"}, "likewise"},
+      {"client/", {"process", "floors"}, "all sessions begin anew"},
+      {"volume/", {"next_generation"}, "likewise"},
+      {"attachment/", {"attachment.generation", "attachment.floors"}, "likewise"},
+      {"fill/", {"generation"}, "likewise"},
+      {"volume/", {"trash.held"}, "nothing is purged until the operator confirms"},
+  });
+}
+
 std::string BackupOf(const env::KeyValueStore& store) {
   std::string backup;
   EXPECT_EQ(metadata::Backup(store, [&](std::string_view piece) { backup += piece; }),
@@ -62,10 +91,35 @@ void ExpectBackupIsWhole(const env::KeyValueStore& store, StoreComparison& compa
   EXPECT_EQ(comparison.Differences(store, restored), Lines());
 }
 
-// Applies a cluster's log to an empty store, and so also sees the records that exist only briefly.
+// Through the stream that disks get.
+void ExpectCopyIsWhole(const metadata::State& state) {
+  const std::vector<ClusterKey> secrets = {{SecretKey("secret")}};
+  const metadata::CopyEncoder encoder(state, secrets);
+  std::string stream;
+  const auto append = [&](std::string_view key, std::string_view value) {
+    encoder.Append(MetadataCopyExtent::WHOLE, std::string(key), std::string(value), stream);
+    return true;
+  };
+  ASSERT_EQ(state.store().Scan("", append), absl::OkStatus());
+  metadata::CopyDecoder decoder;
+  ASSERT_EQ(decoder.Add(stream), absl::OkStatus());
+  const metadata::CopiedState copied = decoder.Finish(secrets, "").value();
+  EXPECT_EQ(metadata::CheckCopiedState(copied, state.cluster().uuid()), absl::OkStatus());
+  env::MemoryKeyValueStore store;
+  metadata::Records records;
+  ASSERT_EQ(metadata::LoadCopiedState(copied, store, records), absl::OkStatus());
+  EXPECT_EQ(StoreComparison({{"applied", {}, "of one log"}}).Differences(state.store(), store),
+            Lines());
+}
+
+// Applies a cluster's log to the store that it began with, and so also sees the records that exist
+// only briefly.
 class Replay : private env::MemoryKeyValueStore {
  public:
-  Replay() { EXPECT_EQ(state_.Load(), absl::OkStatus()); }
+  explicit Replay(const std::string& backup = "") {
+    if (!backup.empty()) EXPECT_EQ(metadata::Restore(backup, *this), absl::OkStatus());
+    EXPECT_EQ(state_.Load(), absl::OkStatus());
+  }
 
   // Calls `on_new_kind` after each command that is among the first to write a kind of record.
   void CatchUp(const env::MemoryLogMedium& log, const std::function<void()>& on_new_kind) {
@@ -77,7 +131,7 @@ class Replay : private env::MemoryKeyValueStore {
       if (is_new_ && state_.initialized()) on_new_kind();
     }
   }
-  const env::KeyValueStore& store() const { return *this; }
+  const metadata::State& state() const { return state_; }
 
   std::map<std::string, int> kinds;  // how often each was written
 
@@ -114,7 +168,22 @@ struct Unreached {
   Names kinds = metadata::AllKindsOfKeys();
 };
 
-void CheckHistory(uint64_t seed, int rounds, bool prints, StoreComparison& across_jumps,
+struct Comparisons {
+  StoreComparison across_jumps = ComparisonAcrossJumps();
+  StoreComparison after_restore = ComparisonAfterRestore();
+};
+
+void ExpectRestoreLosesNothing(HistoryCluster& cluster, const std::string& backup,
+                               StoreComparison& comparison) {
+  cluster.Repair();
+  cluster.Run(Duration::Seconds(2));  // Changes reach the disks within a second.
+  const env::MemoryKeyValueStore newest = cluster.fake().store;
+  cluster.RestoreFrom(backup);
+  cluster.Run(Duration::Seconds(2));
+  EXPECT_EQ(absl::StrJoin(comparison.Differences(newest, cluster.fake().store), "\n"), "");
+}
+
+void CheckHistory(uint64_t seed, int rounds, bool prints, Comparisons& comparisons,
                   Unreached& unreached) {
   RandomHistory history(seed);
   if (prints) {
@@ -124,47 +193,52 @@ void CheckHistory(uint64_t seed, int rounds, bool prints, StoreComparison& acros
     };
   }
   metadata::FakeCluster& cluster = history.cluster().fake();
-  Replay replay;
-  std::vector<std::string> backups;
+  auto replay = std::make_unique<Replay>();
+  const auto expect_whole = [&] {
+    ExpectBackupIsWhole(replay->state().store(), comparisons.across_jumps);
+    ExpectCopyIsWhole(replay->state());
+  };
+  Random random(seed);
+  std::vector<std::string> backups = {BackupOf(cluster.store)};
   for (int round = 0; round < rounds; ++round) {
     SCOPED_TRACE(absl::StrCat("seed ", seed, ", round ", round));
     history.RunRound();
     if (testing::Test::HasFailure()) return;
-    replay.CatchUp(cluster.medium, [&] { ExpectBackupIsWhole(replay.store(), across_jumps); });
-    EXPECT_EQ(StoreComparison().Differences(cluster.store, replay.store()), Lines());
-    ExpectBackupIsWhole(cluster.store, across_jumps);
+    replay->CatchUp(cluster.medium, expect_whole);
+    EXPECT_EQ(StoreComparison().Differences(cluster.store, replay->state().store()), Lines());
+    expect_whole();
+    unreached.Remove(history, *replay);
+    const std::string earlier = backups[random.Below(backups.size())];
     backups.push_back(BackupOf(cluster.store));
+    ExpectRestoreLosesNothing(history.cluster(), earlier, comparisons.after_restore);
+    replay = std::make_unique<Replay>(earlier);
   }
-  // A backup of any age leads out of restore mode, to a cluster that passes the same checks.
-  SCOPED_TRACE(absl::StrCat("seed ", seed, ", after the restore"));
-  history.cluster().RestoreFrom(backups[Random(seed).Below(backups.size())]);
-  history.cluster().Run(Duration::Seconds(1));
-  unreached.Remove(history, replay);
 }
 
-TEST(HistoryTest, ReplaysAndBackupsEqualTheState) {
+TEST(HistoryTest, ReplaysBackupsAndRestoresEqualTheState) {
   const char* chosen = std::getenv("HISTORY_SEED");
   const bool is_long = chosen != nullptr || std::getenv("STORPOOL_TEST_LONG") != nullptr;
   const int rounds = is_long ? 8 : 3;
-  StoreComparison across_jumps = ComparisonAcrossJumps();
+  Comparisons comparisons;
   Unreached unreached;
   const size_t fields = unreached.fields.size();
   if (chosen != nullptr) {
-    return CheckHistory(std::stoull(chosen), rounds, /*prints=*/true, across_jumps, unreached);
+    return CheckHistory(std::stoull(chosen), rounds, /*prints=*/true, comparisons, unreached);
   }
   // Any change of the product changes the histories, so the short run takes as many as it needs.
   const auto is_enough = [&] {
     return !is_long && unreached.methods == kMethodsThatCannotSucceed &&
-           unreached.kinds == kKindsThatCannotOccur && across_jumps.UnusedExceptions().empty() &&
+           unreached.kinds == kKindsThatCannotOccur &&
+           comparisons.across_jumps.UnusedExceptions().empty() &&
            unreached.fields.size() < fields / 5;
   };
   for (uint64_t seed = 1; seed <= 15 && !is_enough(); ++seed) {
-    CheckHistory(seed, rounds, /*prints=*/false, across_jumps, unreached);
+    CheckHistory(seed, rounds, /*prints=*/false, comparisons, unreached);
     if (HasFailure()) return;
   }
   EXPECT_EQ(unreached.methods, kMethodsThatCannotSucceed);
   EXPECT_EQ(unreached.kinds, kKindsThatCannotOccur);
-  EXPECT_EQ(across_jumps.UnusedExceptions(), Lines());
+  EXPECT_EQ(comparisons.across_jumps.UnusedExceptions(), Lines());
   std::cout << unreached.fields.size() << " of " << fields
             << " fields of changes never succeeded: " << absl::StrJoin(unreached.fields, " ")
             << "\n";

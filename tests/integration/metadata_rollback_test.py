@@ -87,42 +87,54 @@ class MetadataRollbackTest(unittest.TestCase):
                 shutil.rmtree(directory)
                 os.rename(directory + ".image", directory)
 
-    def roll_back_and_recover(self, cluster, halts=False):
-        self.roll_back(cluster, halts)
-        if halts:
-            qemu_io(cluster, "db", "read -P 3 0 64k", "write -P 3 1M 4k")
-            Newcomer(cluster).apply("metadata-rolled-back", "raise the feature level")
-
-        cluster.wait("restore mode is over", lambda: "forgotten-volumes" in findings(cluster))
-        self.assertEqual(findings(cluster)["metadata-rolled-back"], "critical")
-        self.assertCountEqual([one["name"] for one in cluster.ctl_json("metadata", "forgotten")],
-                              ["monday", "clone", "db"])
-        run(cluster, "volume db create size 256M template t")
-        follow(cluster, "Adopt forgotten volumes")
+    def roll_back_and_confirm(self, cluster):
+        self.roll_back(cluster)
+        cluster.wait("restore mode is over", lambda: (
+            "restoring" not in (found := findings(cluster)) and "metadata-rolled-back" in found))
+        self.assertEqual(cluster.ctl_json("metadata", "forgotten"), [])
+        run(cluster, "metadata adoptAll")
         follow(cluster, "Metadata was rolled back")
         cluster.wait_healthy()
-        self.assertNotIn("forgotten-volumes", findings(cluster))
+        run(cluster, "metadata confirmRollback")
         cluster.kill(cluster.nodes[1])
-        for volume, pattern in ((VOLUME, 2), ("clone", 1), ("db-old", 3), ("db", 0)):
+        for volume, pattern in ((VOLUME, 2), ("clone", 1), ("db", 3)):
             each_chunk(cluster, "read", volume, pattern)
-        each_chunk(cluster, "write", "db-old", 4)
+        each_chunk(cluster, "write", "db", 4)
+
+    def roll_back_and_raise(self, cluster):
+        self.roll_back(cluster, halts=True)
+        qemu_io(cluster, "db", "read -P 3 0 64k", "write -P 3 1M 4k")
+        Newcomer(cluster).apply("metadata-rolled-back", "raise the feature level")
+        cluster.wait("restore mode is over", lambda: "forgotten-volumes" in findings(cluster))
 
     def test_rollback_of_a_single_daemon(self):
         with RunningCluster() as cluster:
-            self.roll_back_and_recover(cluster)
+            self.roll_back_and_confirm(cluster)
 
     def test_rollback_of_all_daemons_and_their_etcd(self):
         with SharedMetadataCluster() as cluster:
             cluster.share()
-            self.roll_back_and_recover(cluster)
+            self.roll_back_and_confirm(cluster)
 
     def test_rollback_below_level_4(self):
         with OldLevelCluster() as cluster:
-            self.roll_back_and_recover(cluster, halts=True)
+            self.roll_back_and_raise(cluster)
+            self.assertEqual(findings(cluster)["metadata-rolled-back"], "critical")
+            forgotten = cluster.ctl_json("metadata", "forgotten")
+            self.assertCountEqual([one["name"] for one in forgotten], ["monday", "clone", "db"])
+            run(cluster, "volume db create size 256M template t")
+            follow(cluster, "Adopt forgotten volumes")
+            follow(cluster, "Metadata was rolled back")
+            cluster.wait_healthy()
+            self.assertNotIn("forgotten-volumes", findings(cluster))
+            cluster.kill(cluster.nodes[1])
+            for volume, pattern in ((VOLUME, 2), ("clone", 1), ("db-old", 3), ("db", 0)):
+                each_chunk(cluster, "read", volume, pattern)
+            each_chunk(cluster, "write", "db-old", 4)
 
     def test_the_remedies_of_the_findings(self):
-        with RunningCluster() as cluster:
-            self.roll_back(cluster)
+        with OldLevelCluster() as cluster:
+            self.roll_back_and_raise(cluster)
             Newcomer(cluster).apply("forgotten-volumes", "adopt them")
             Newcomer(cluster).apply("metadata-rolled-back", "then confirm")
             cluster.wait_healthy()

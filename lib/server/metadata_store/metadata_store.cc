@@ -334,7 +334,7 @@ absl::StatusOr<metadata::Rebuilt> RebuildMetadata(const metadata::DiskSummaries&
   Digest seal_key = SecretKey(cluster->secret);
   if (cluster->secret_number > 1) seal_key = KeyedDigest(seal_key, "rebuilt metadata");
   absl::StatusOr<metadata::Rebuilt> rebuilt =
-      metadata::Rebuild(disks, uuid, AsText(seal_key), store);
+      metadata::Rebuild(disks, uuid, AsText(seal_key), store, KeysOf(*cluster));
   if (!rebuilt.ok()) return rebuilt;
   std::string content;
   SP_RETURN_IF_ERROR(

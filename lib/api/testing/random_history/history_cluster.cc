@@ -350,8 +350,13 @@ void HistoryCluster::Repair() {
 }
 
 void HistoryCluster::RestoreFrom(const std::string& backup) {
+  std::vector<FakePeer*> running(nodes_.begin(), nodes_.end());
+  running.insert(running.end(), clients_.begin(), clients_.end());
+  std::erase_if(running, [](const FakePeer* peer) { return !peer->up(); });
   fake_.RestoreFrom(backup);
   Administer();
+  for (FakePeer* peer : running) peer->Start();
+  Run(Duration::Millis(500));  // Until then the state may have peers that were forgotten since.
   AwaitPeers();
 }
 

@@ -5,12 +5,15 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/metadata/state/chains/chains.h"
 #include "lib/metadata/state/chains/splits.h"
 #include "lib/metadata/state/core/keys.h"
 #include "lib/metadata/state/core/records.h"
+#include "lib/metadata/state/restore/copy_stream.h"
+#include "lib/model/metadata_copy.h"
 
 namespace storpool::metadata {
 namespace {
@@ -133,6 +136,54 @@ void EraseIscsiAttachments(Records& r) {
   for (const uint64_t id : fences) r.fences.Erase(id);
 }
 
+const DiskSummaries::One* DiskWithNewestStream(const DiskSummaries& disks) {
+  const DiskSummaries::One* newest = nullptr;
+  for (const DiskSummaries::One& disk : disks.disks()) {
+    if (disk.copy_bytes().empty()) continue;
+    if (newest == nullptr || model::IsBetterCopy(disk.copy(), newest->copy())) newest = &disk;
+  }
+  return newest;
+}
+
+// Returns what is missing.
+absl::StatusOr<std::vector<std::string>> LoadStream(const DiskSummaries::One& disk,
+                                                    std::string_view secret_key,
+                                                    const std::vector<ClusterKey>& secrets,
+                                                    env::KeyValueStore& store, Records& r) {
+  CopyDecoder decoder;
+  SP_RETURN_IF_ERROR(decoder.Add(disk.copy_bytes()));
+  SP_ASSIGN_OR_RETURN(CopiedState copied, decoder.Finish(secrets, secret_key));
+  SP_RETURN_IF_ERROR(CheckCopiedState(copied, disk.cluster()));
+  SP_RETURN_IF_ERROR(LoadCopiedState(copied, store, r));
+  if (disk.copy().scope() != MetadataCopyExtent::WHOLE) {
+    copied.missing.emplace_back("key-value buckets of users");
+  }
+  return copied.missing;
+}
+
+void Describe(const Records& r, const std::set<Records::Pair>& given, Rebuilt& rebuilt) {
+  rebuilt.cluster_name = r.cluster.name();
+  rebuilt.rotated_to = r.cluster.security().order().rotation().number();
+  for (const auto& [id, record] : r.disks.all()) {
+    if (!given.contains({id, record.disk().store()}))
+      rebuilt.missing_disks.push_back(static_cast<uint32_t>(id));
+  }
+  for (const auto& [id, volume] : r.volumes.all()) {
+    (volume.snapshot() ? rebuilt.snapshots : rebuilt.volumes) += !volume.deleted();
+  }
+}
+
+void CountChains(const Records& r, Rebuilt& rebuilt) {
+  const auto is_given = [&](const ChainMember& member) {
+    return r.disks.contains(member.disk()) &&
+           !std::ranges::binary_search(rebuilt.missing_disks, member.disk());
+  };
+  rebuilt.chains = r.chains.size();
+  for (const auto& [raw, chain] : r.chains.all()) {
+    rebuilt.chains_without_disk += std::ranges::none_of(chain.config().named().members(), is_given);
+  }
+}
+
 }  // namespace
 
 std::optional<Ark> ParseMetadataCopy(const std::string& base, const std::string& changes) {
@@ -180,7 +231,8 @@ void AddToMetadataCopy(std::string_view key, std::optional<std::string_view> val
 }
 
 absl::StatusOr<Rebuilt> Rebuild(const DiskSummaries& disks, std::string_view uuid,
-                                std::string_view secret_key, env::KeyValueStore& store) {
+                                std::string_view secret_key, env::KeyValueStore& store,
+                                const std::vector<ClusterKey>& secrets) {
   std::set<Records::Pair> given;  // disk, store
   for (const DiskSummaries::One& disk : disks.disks()) {
     if (disk.cluster() != uuid) {
@@ -190,28 +242,36 @@ absl::StatusOr<Rebuilt> Rebuild(const DiskSummaries& disks, std::string_view uui
     given.insert({disk.disk(), disk.store()});
   }
   const std::optional<Ark> ark = NewestMetadataCopy(disks);
-  if (!ark) {
-    return absl::NotFoundError(
-        "none of these disks has a metadata copy: each node keeps one on its two disks with the "
-        "lowest ids; without a copy, 'storpool_disk export' recovers the data");
-  }
+  const DiskSummaries::One* newest = DiskWithNewestStream(disks);
+  if (ark && newest != nullptr && newest->copy().version() < ark->version()) newest = nullptr;
   Records r;
-  SP_RETURN_IF_ERROR(LoadMetadataCopy(*ark, store, r));
   Rebuilt rebuilt;
-  rebuilt.cluster_name = r.cluster.name();
-  rebuilt.rotated_to = r.cluster.security().order().rotation().number();
-  for (const auto& [id, record] : r.disks.all()) {
-    if (!given.contains({id, record.disk().store()}))
-      rebuilt.missing_disks.push_back(static_cast<uint32_t>(id));
+  uint64_t version = 0;
+  if (newest != nullptr) {
+    SP_ASSIGN_OR_RETURN(rebuilt.missing, LoadStream(*newest, secret_key, secrets, store, r));
+    version = newest->copy().version();
+  } else if (ark) {
+    SP_RETURN_IF_ERROR(LoadMetadataCopy(*ark, store, r));
+    r.cluster.set_secret(std::string(secret_key));
+    version = ark->version();
+  } else {
+    return absl::NotFoundError(
+        "none of these disks has a whole metadata copy: each node keeps one on two of its disks; "
+        "without a copy, 'storpool_disk export' recovers the data");
   }
-  for (const auto& [id, volume] : r.volumes.all()) {
-    (volume.snapshot() ? rebuilt.snapshots : rebuilt.volumes) += !volume.deleted();
+  Describe(r, given, rebuilt);
+  if (newest != nullptr) {
+    CountChains(r, rebuilt);
+  } else {
+    AddChains(disks, version, r, rebuilt);
+    EraseIscsiAttachments(r);
   }
-  AddChains(disks, ark->version(), r, rebuilt);
-  EraseIscsiAttachments(r);
+  const auto is_later = [version](const auto& disk) { return disk.newest_version() > version; };
+  if (std::ranges::any_of(disks.disks(), is_later)) {
+    rebuilt.missing.emplace_back("latest changes, whose copy is incomplete or damaged");
+  }
   ClusterRecord cluster = r.cluster;
-  cluster.set_secret(std::string(secret_key));
-  cluster.set_version_base(ark->version());
+  cluster.set_version_base(version);
   PutCluster(r, cluster);
   SP_RETURN_IF_ERROR(store.Write(r.batch, /*sync=*/false));
   return rebuilt;

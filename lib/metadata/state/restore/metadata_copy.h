@@ -1,8 +1,9 @@
-// Selects the records of the metadata copy on the data disks (the message Ark), and rebuilds a
-// backup from that copy and the chain configs on the disks (design 6.13).
+// Rebuilds a backup from the metadata copy on the data disks (design 6.13). Below feature level 6
+// the copy (the message Ark) has only the records selected here, and disks' configs give the
+// chains.
 //
-// Invariant: the copy holds no secret. The result is restored like any backup, so nodes correct it
-// before metadata decides anything (R22).
+// Invariant: such a copy holds no secret. The result is restored like any backup, so nodes correct
+// it before metadata decides anything (R22).
 #pragma once
 
 #include <optional>
@@ -11,6 +12,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "lib/base/cluster_keys.h"
 #include "lib/env/key_value.h"
 #include "lib/metadata/state/core/records.h"
 #include "storpool/v1/metadata.pb.h"
@@ -34,10 +36,13 @@ struct Rebuilt {
   size_t chains_without_disk = 0;       // they are down until one of those is back
   std::string cluster_name;
   uint32_t rotated_to = 0;  // the number of the newest secret; 0: it was never rotated
+  std::vector<std::string> missing = {};  // what the copy lacks or keeps sealed, for the operator
 };
 
-// Fills `store`, which is empty. `uuid` is of the cluster file; `secret_key` as in ClusterRecord.
+// Fills `store`, which is empty. `uuid` is of the cluster file; `secret_key` as in ClusterRecord,
+// unless one of `secrets` opens the copy's own.
 absl::StatusOr<Rebuilt> Rebuild(const DiskSummaries& disks, std::string_view uuid,
-                                std::string_view secret_key, env::KeyValueStore& store);
+                                std::string_view secret_key, env::KeyValueStore& store,
+                                const std::vector<ClusterKey>& secrets = {});
 
 }  // namespace storpool::metadata
