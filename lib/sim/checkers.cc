@@ -9,6 +9,7 @@
 #include "lib/base/crc32c.h"
 #include "lib/chain/state.h"
 #include "lib/chunkstore/chunk_store.h"
+#include "lib/chunkstore/copy_store.h"
 #include "lib/metadata/state/restore/jumps.h"
 
 namespace storpool::sim {
@@ -180,6 +181,46 @@ class StoreReader {
 
   // Of the chains that the disk serves. Lines that are newer than `newest` are put there.
   absl::StatusOr<Content> Read(const std::set<ChainId>& chains, Lines* newest) {
+    SP_RETURN_IF_ERROR(Open());
+    for (const auto& [lineage, line] : store_->lines()) {
+      std::shared_ptr<const model::LineView>& known = (*newest)[lineage];
+      if (known == nullptr || known->version() < line.version) known = line.view;
+    }
+    for (const auto& [chain, record] : store_->TakeChains()) {
+      if (!chains.contains(chain)) continue;
+      for (const ChunkSize& chunk : store_->ChunksAbove(chain, Version())) {
+        SP_RETURN_IF_ERROR(ReadChunk(chain, chunk.chunk));
+      }
+      SP_RETURN_IF_ERROR(ReadPending(chain, record.committed));
+    }
+    return std::move(content_);
+  }
+
+  absl::StatusOr<CopyOnDisk> ReadCopy() {
+    SP_RETURN_IF_ERROR(Open());
+    chunkstore::CopyStore& copy = copy_.emplace(*store_, pool_);
+    const absl::StatusOr<chunkstore::CopyHead> head = copy.head();
+    CopyOnDisk found;
+    if (absl::IsNotFound(head.status())) return found;
+    SP_RETURN_IF_ERROR(head.status());
+    SP_CHECK(found.head.ParseFromString(head->bytes));
+    while (found.stream.size() < head->size_bytes) {
+      const uint64_t at = found.stream.size();
+      std::optional<absl::StatusOr<std::string>> piece;
+      SP_RETURN_IF_ERROR(
+          copy.Read(head->stream, at,
+                    std::min<uint64_t>(head->size_bytes - at, chunkstore::kCopyPieceBytesMax),
+                    [&piece](absl::StatusOr<std::string> read) { piece = std::move(read); }));
+      Wait([&piece] { return piece.has_value(); });
+      if (!piece) return absl::UnavailableError("no read");
+      SP_RETURN_IF_ERROR(piece->status());
+      found.stream += **piece;
+    }
+    return found;
+  }
+
+ private:
+  absl::Status Open() {
     std::optional<absl::Status> opened;
     chunkstore::ChunkStore::Open(
         {.device = device_.get(),
@@ -195,21 +236,9 @@ class StoreReader {
     if (!Wait([&] { return opened.has_value(); })) return absl::UnavailableError("no open");
     SP_RETURN_IF_ERROR(*opened);
     if (store_->damaged()) return absl::DataLossError("the store is damaged");
-    for (const auto& [lineage, line] : store_->lines()) {
-      std::shared_ptr<const model::LineView>& known = (*newest)[lineage];
-      if (known == nullptr || known->version() < line.version) known = line.view;
-    }
-    for (const auto& [chain, record] : store_->TakeChains()) {
-      if (!chains.contains(chain)) continue;
-      for (const ChunkSize& chunk : store_->ChunksAbove(chain, Version())) {
-        SP_RETURN_IF_ERROR(ReadChunk(chain, chunk.chunk));
-      }
-      SP_RETURN_IF_ERROR(ReadPending(chain, record.committed));
-    }
-    return std::move(content_);
+    return absl::OkStatus();
   }
 
- private:
   bool Wait(const std::function<bool()>& done) {
     return cluster_.world().RunUntil(cluster_.world().now() + kReadTime, done);
   }
@@ -273,6 +302,7 @@ class StoreReader {
   ProcessLog log_;
   UnlockedDevice device_;
   std::optional<UnlockedDevice> journal_;
+  std::optional<chunkstore::CopyStore> copy_;  // It outlives the store.
   std::unique_ptr<chunkstore::ChunkStore> store_;
   Content content_;
 };
@@ -297,6 +327,10 @@ absl::Status Compare(const Content& a, const Content& b, const std::set<ChainId>
 }
 
 }  // namespace
+
+absl::StatusOr<CopyOnDisk> ReadMetadataCopy(Cluster& cluster, SimNode::DiskHere& disk) {
+  return StoreReader(cluster, disk).ReadCopy();
+}
 
 absl::Status CheckMirrorsEqual(Cluster& cluster) {
   std::map<DiskId, std::set<ChainId>> chains;

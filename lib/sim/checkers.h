@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <set>
+#include <string>
 #include <tuple>
 
 #include "absl/container/flat_hash_map.h"
@@ -61,5 +62,13 @@ absl::Status CheckSettled(Cluster& cluster);
 // I3: reads every store, whose nodes must be down, and compares the mirrors of each chain block by
 // block: version, kind, checksum and bytes. Holes may have been dropped.
 absl::Status CheckMirrorsEqual(Cluster& cluster);
+
+// Empty if the disk has none.
+struct CopyOnDisk {
+  MetadataCopyHead head;
+  std::string stream;
+};
+// The disk's node must be down.
+absl::StatusOr<CopyOnDisk> ReadMetadataCopy(Cluster& cluster, SimNode::DiskHere& disk);
 
 }  // namespace storpool::sim

@@ -112,6 +112,8 @@ constexpr auto kFeatureRows = [] {
       // An image would bring back the dead disk, or predate the record of the clone.
       {kRollbacks, "rollbacks", 35, "a machine returns to an older image; rollbacks", {},
        {kOldLevel, kDiskDeath, kClonedMachine}},
+      {kRestores, "restores", 80, "metadata is restored from an earlier backup; restores",
+       {kRollbacks}},
       {kTokens, "tokens", 80, "a token is replaced before metadata is rolled back; changes",
        {kRollbacks}},
       {kIncident, "incident", 22, "one lasting fault comes first (incident.h); once", {kAged}},

@@ -91,6 +91,7 @@ enum class Feature : uint8_t {
   kDiskDeath,
   kClonedMachine,
   kRollbacks,
+  kRestores,
   kTokens,
   kIncident,
   kSecondWriters,

@@ -23,11 +23,13 @@ bool RollbackOperator::Act() {
   if (--pause_ > 0 || !metadata_.ready()) return false;
   if (answer_ && !answer_->came && !answer_->IsLost(metadata_)) return false;
   const metadata::ClusterRecord& cluster = metadata_.leader().state().cluster();
-  if (cluster.restoring()) return false;
-  if (!cluster.has_rollback()) return has_all_;
+  has_noticed_ = has_noticed_ || cluster.restoring();
+  if (cluster.restoring() || !has_noticed_) return false;
+  if (confirms_ && answer_->came && answer_->status.ok()) return true;
   pause_ = kLooksBetweenCommands;
   const std::optional<metadata::Command> command = NextCommand();
   if (!command) return false;
+  confirms_ = command->has_confirm_rollback();
   waits_for_ =
       command->ShortDebugString() + (answer_ ? ", after " + answer_->status.ToString() : "");
   answer_ = std::make_shared<ApiAnswer>();

@@ -1,8 +1,10 @@
 #include "lib/sim/rollbacks.h"
 
 #include <string>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 
 namespace storpool::sim {
@@ -22,6 +24,11 @@ Rollbacks::Rollbacks(Cluster& cluster, Watch& watch, ErasureChecker& erasures, u
       erasures_(erasures),
       random_(seed ^ 0x726f6c6c),
       node_(*cluster.nodes()[random_.Below(cluster.nodes().size())]) {}
+
+void Rollbacks::UseBackups() {
+  has_backups_ = true;
+  may_restore_backup_only_ = random_.OneIn(1, 4);
+}
 
 absl::Status Rollbacks::RunFor(Duration time, const OtherFaults& faults) {
   const Duration part = time / (kRollbacksPerRun + 1);
@@ -53,38 +60,75 @@ void Rollbacks::Look() {
 void Rollbacks::TakeImages() {
   cluster_.site().log.Add("rollbacks", "takes images");
   cluster_.metadata().TakeImage();
+  backup_ = cluster_.metadata().Backup();
   node_image_ = node_.disks();
+  is_image_given_up_ = false;
 }
 
 absl::Status Rollbacks::Strike() {
   const uint64_t dice = random_.Below(10);
   ++cluster_.site().work[Feature::kRollbacks];
+  if (has_backups_ && random_.OneIn(3, 5)) return RollBackMetadata(/*from_backup=*/true);
   // With bit rot the node may have the only good copy of a block.
   if (dice < 4 && !cluster_.site().rot && cluster_.options().replication > 1) return RollBackNode();
-  if (dice != 4) return RollBackMetadata();
+  if (dice != 4) return RollBackMetadata(/*from_backup=*/is_image_given_up_);
   RollBackClient();
   return absl::OkStatus();
 }
 
-absl::Status Rollbacks::RollBackMetadata() {
+absl::Status Rollbacks::RollBackMetadata(bool from_backup) {
   SimMetadata& metadata = cluster_.metadata();
-  ++metadata_rollbacks_;
-  if (cluster_.options().metadata_daemons > 1 && random_.OneIn(1, 2)) {
-    cluster_.site().log.Add("rollbacks", "rolls one metadata daemon back");
+  LogBook& log = cluster_.site().log;
+  if (!from_backup && cluster_.options().metadata_daemons > 1 && random_.OneIn(1, 2)) {
+    log.Add("rollbacks", "rolls one metadata daemon back");
     metadata.RollBackOne();
     metadata.Start();
     return absl::OkStatus();
   }
   cluster_.PauseCommands(true);
-  metadata::Command change;  // So that the image is older even if nothing else has happened.
-  change.mutable_update_group()->set_name("after-image-" + std::to_string(metadata_rollbacks_));
-  cluster_.Await(kRollbackPatience, [&] { return metadata.Do(change).ok(); });
+  ChangeSomething();  // So that the image is older even if nothing else has happened.
   SP_RETURN_IF_ERROR(ChangeTokens());
   SP_RETURN_IF_ERROR(AwaitWitnesses());
+  const bool backup_only = from_backup && may_restore_backup_only_;
+  if (!backup_only) SP_RETURN_IF_ERROR(ExpectNewestState());
   erasures_.RememberVolumes();
   operator_.emplace(metadata);
-  cluster_.site().log.Add("rollbacks", "rolls metadata back");
-  metadata.RollBackAll();
+  if (from_backup) {
+    log.Add("rollbacks", backup_only ? "restores only the backup" : "restores the backup");
+    ++cluster_.site().work[Feature::kRestores];
+    metadata.Restore(backup_, backup_only);
+    is_image_given_up_ = true;
+  } else {
+    log.Add("rollbacks", "rolls metadata back");
+    metadata.RollBackAll();
+  }
+  ReturnInAnyOrder();
+  const auto is_detected = [this] { return !operator_ || operator_->has_noticed(); };
+  if (cluster_.Await(kRollbackPatience, is_detected)) return absl::OkStatus();
+  return absl::DataLossError("6.15: the rollback of metadata was not detected");
+}
+
+void Rollbacks::ChangeSomething() {
+  metadata::Command change;
+  change.mutable_update_group()->set_name(absl::StrCat("after-image-", ++groups_made_));
+  cluster_.Await(kRollbackPatience, [&] { return cluster_.metadata().Do(change).ok(); });
+}
+
+// Some nodes miss the last changes, unless the disks of the others may fail in restore mode.
+absl::Status Rollbacks::ExpectNewestState() {
+  auto& nodes = cluster_.nodes();
+  const size_t missing = cluster_.site().rot ? 0 : random_.Below(nodes.size());
+  const size_t first = random_.Below(nodes.size());
+  for (size_t i = 0; i < missing; ++i) nodes[(first + i) % nodes.size()]->Crash(true);
+  ChangeSomething();
+  SP_RETURN_IF_ERROR(ChangeTokens());
+  SP_ASSIGN_OR_RETURN(NewestState newest,
+                      NewestState::AwaitOnDisks(cluster_, nodes.size() - missing));
+  restores_.Expect(std::move(newest));
+  return absl::OkStatus();
+}
+
+void Rollbacks::ReturnInAnyOrder() {
   // Half of the time only the disks remember.
   const bool all_restart = random_.OneIn(1, 2);
   if (all_restart) cluster_.client().Crash();
@@ -92,11 +136,11 @@ absl::Status Rollbacks::RollBackMetadata() {
     if (all_restart) node->Crash(/*power_lost=*/true);
   }
   cluster_.Heal();
-  const auto is_detected = [&metadata] {
-    return metadata.ready() && metadata.leader().state().cluster().has_rollback();
-  };
-  if (cluster_.Await(kRollbackPatience, is_detected)) return absl::OkStatus();
-  return absl::DataLossError("6.15: the rollback of metadata was not detected");
+  for (const auto& node : cluster_.nodes()) {
+    cluster_.site().control.CutOff(node->host(), random_.OneIn(1, 3));
+  }
+  cluster_.Await(Duration::Millis(static_cast<int64_t>(random_.Below(3000))), [] { return false; });
+  cluster_.Heal();
 }
 
 absl::Status Rollbacks::ChangeTokens() {
@@ -156,8 +200,10 @@ void Rollbacks::RollBackClient() {
 }
 
 absl::Status Rollbacks::AwaitOperator() {
-  cluster_.Await(kRollbackPatience, [this] { return !operator_ || !erasures_.verdict().ok(); });
+  cluster_.Await(kRollbackPatience,
+                 [this] { return !operator_ || !erasures_.verdict().ok() || !verdict().ok(); });
   SP_RETURN_IF_ERROR(erasures_.verdict());
+  SP_RETURN_IF_ERROR(verdict());
   if (!operator_) return CheckTokens();
   return absl::DeadlineExceededError("6.17: the operator waits for " + operator_->waits_for());
 }

@@ -1,5 +1,5 @@
 // The fault "one machine is reverted to an earlier image of its disks": metadata, a node or a
-// client. It has its own random stream.
+// client; and the restore of metadata from an earlier backup. It has its own random stream.
 //
 // Invariant: images are taken amid all other faults, and the recovery runs amid them. Only from the
 // rollback until its detection is everything reachable, because a rollback that no witness survives
@@ -9,11 +9,13 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "lib/sim/checkers.h"
 #include "lib/sim/erasure_checker.h"
+#include "lib/sim/restore_checker.h"
 #include "lib/sim/rollback_operator.h"
 
 namespace storpool::sim {
@@ -29,16 +31,24 @@ class Rollbacks {
 
   // A token is replaced before the first image and each rollback, and only the latest may remain.
   void UseTokens() { has_tokens_ = true; }
+  // Metadata is also restored from backups. In some runs the operator prefers them to the copy on
+  // the disks, and has to repeat what they lack.
+  void UseBackups();
+  bool may_restore_backup_only() const { return may_restore_backup_only_; }
 
   // Lets the other faults run for `time` in all, with rollbacks in between. Ends healed.
   absl::Status RunFor(Duration time, const OtherFaults& faults);
   // Between turns.
   void Look();
+  const absl::Status& verdict() const { return restores_.verdict(); }
 
  private:
   void TakeImages();
   absl::Status Strike();
-  absl::Status RollBackMetadata();
+  absl::Status RollBackMetadata(bool from_backup);
+  void ChangeSomething();
+  absl::Status ExpectNewestState();
+  void ReturnInAnyOrder();
   absl::Status ChangeTokens();
   absl::Status CheckTokens();
   absl::Status RollBackNode();
@@ -52,10 +62,13 @@ class Rollbacks {
   Random random_;
   SimNode& node_;
   std::vector<SimNode::DiskHere> node_image_;
+  std::string backup_;
+  bool is_image_given_up_ = false;  // Its log was replaced by a restore.
+  RestoreChecker restores_{cluster_.metadata()};
   std::optional<RollbackOperator> operator_;
-  uint64_t metadata_rollbacks_ = 0;
+  uint64_t groups_made_ = 0;
   uint64_t tokens_made_ = 0;
-  bool has_tokens_ = false;
+  bool has_tokens_ = false, has_backups_ = false, may_restore_backup_only_ = false;
 };
 
 }  // namespace storpool::sim

@@ -137,8 +137,9 @@ absl::Status OneRun::RunFaults() {
     heal();
     return absl::OkStatus();
   }
-  // An image of metadata from within a rotation needs an operator who does more than repeat it.
-  if (Has(kRotation)) {
+  if (Has(kRestores)) rollbacks_.UseBackups();
+  // A backup from within a rotation needs an operator who does more than repeat it.
+  if (Has(kRotation) && rollbacks_.may_restore_backup_only()) {
     run_for(options_.load_time / 4);
     heal();
     SP_RETURN_IF_ERROR(keys_.FinishRotations());

@@ -2,6 +2,8 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/assign_or_return.h"
+#include "lib/model/cluster_level.h"
 #include "lib/sim/admin_commands.h"
 #include "lib/sim/incident.h"
 #include "lib/sim/one_run.h"
@@ -159,11 +161,17 @@ absl::Status OneRun::AtRest() {
     return settled.ok();
   });
   SP_RETURN_IF_ERROR(Named("at rest", settled));
+  std::optional<NewestState> newest;
+  SP_RETURN_IF_ERROR(AwaitThat(cluster_, "metadata has a leader", [] { return true; }));
+  if (cluster_.metadata().leader().state().cluster_level() >= model::kWholeCopyLevel) {
+    SP_ASSIGN_OR_RETURN(newest, NewestState::AwaitOnDisks(cluster_, cluster_.nodes().size()));
+  }
   cluster_.client().Crash();
   if (cluster_.snapshots() != nullptr) cluster_.reader().Crash();
   if (trouble_) trouble_->Unrot();
   for (auto& node : cluster_.nodes()) node->Crash(cluster_.world().random().OneIn(1, 2));
-  return CheckMirrorsEqual(cluster_);
+  SP_RETURN_IF_ERROR(CheckMirrorsEqual(cluster_));
+  return newest ? CheckMetadataCopies(cluster_, *newest) : absl::OkStatus();
 }
 
 absl::Status OneRun::Verdicts() {
@@ -175,6 +183,7 @@ absl::Status OneRun::Verdicts() {
   SP_RETURN_IF_ERROR(cloned_.verdict());
   SP_RETURN_IF_ERROR(cluster_.site().ledger.verdict());
   SP_RETURN_IF_ERROR(erasures_.verdict());
+  SP_RETURN_IF_ERROR(rollbacks_.verdict());
   SP_RETURN_IF_ERROR(watch_.verdict());
   SP_RETURN_IF_ERROR(waited_);
   SP_RETURN_IF_ERROR(shared_.verdict());

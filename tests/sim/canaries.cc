@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "absl/strings/str_replace.h"
 #include "lib/sim/store_tap.h"
 #include "tests/sim/stale_batch.h"
 
@@ -123,11 +124,41 @@ Seams RepeatsGoAstray() {
 Seams ForgottenSnapshotsAreMerged() {
   Seams seams;
   seams.to_metadata = [](const std::string&, ToMetadata& message) {
+    // The whole copy on the disks would name the snapshots.
+    if (message.has_register_()) message.mutable_register_()->clear_copies();
     if (!message.has_lines_here()) return;
     message.mutable_lines_here()->clear_copy();
     for (Line& line : *message.mutable_lines_here()->mutable_lines()) {
       for (Layer& layer : *line.mutable_layers()) layer.clear_sealed();
     }
+  };
+  return seams;
+}
+
+// 6.16: metadata is not told that the disks have a newer state.
+Seams NodesHideTheirCopies() {
+  Seams seams;
+  seams.to_metadata = [](const std::string&, ToMetadata& message) {
+    if (message.has_register_()) message.mutable_register_()->clear_copies();
+  };
+  return seams;
+}
+
+// Nothing but a comparison notices it.
+void ChangeClusterName(std::string& stream) { absl::StrReplaceAll({{"sim.a", "sim.b"}}, &stream); }
+
+Seams ARecordChangesInARestore() {
+  Seams seams;
+  seams.to_metadata = [](const std::string&, ToMetadata& message) {
+    if (message.has_copy()) ChangeClusterName(*message.mutable_copy()->mutable_data());
+  };
+  return seams;
+}
+
+Seams ARecordChangesInTheCopy() {
+  Seams seams;
+  seams.from_metadata = [](const std::string&, FromMetadata& message) {
+    if (message.has_copy()) ChangeClusterName(*message.mutable_copy()->mutable_data());
   };
   return seams;
 }
@@ -330,7 +361,10 @@ std::vector<Canary> Canaries() {
       {"ForgottenSnapshotsAreMerged",
        "6.15",
        ForgottenSnapshotsAreMerged(),
-       {kSnapshots, kRollbacks}},
+       {kSnapshots, kRestores}},
+      {"NodesHideTheirCopies", "6.16", NodesHideTheirCopies(), {kRestores}},
+      {"ARecordChangesInARestore", "6.16", ARecordChangesInARestore(), {kRestores}},
+      {"ARecordChangesInTheCopy", "6.13", ARecordChangesInTheCopy()},
       {"ClonedHostSlot", "6.18", ClonedHostSlot(), {kClonedMachine}},
       {"RepeatsGoAstray", "I8", RepeatsGoAstray()},
       {"WritesTheSealedLayer", "9.3|I9|I4", WithStore<WritesTheSealedLayer>(), {kSnapshots}},

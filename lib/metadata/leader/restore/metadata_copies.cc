@@ -14,6 +14,20 @@ constexpr size_t kCopiesPerNode = 2;
 constexpr size_t kCopyBytesPerTurn = 1u << 20;  // The leader's other work comes in between.
 constexpr Duration kLookAtCopiesEvery = Duration::Millis(200);
 
+// A leader that was rolled back learns of it only from a node that is ahead. A copy that it wrote
+// before could have a higher version than the newest state, and be taken in its place.
+bool AwaitsMostNodes(const Context& context,
+                     const std::map<uint32_t, std::vector<const Disk*>>& disks_by_node) {
+  size_t connected = 0;
+  bool awaits_one = false;
+  for (const auto& [node, disks] : disks_by_node) {
+    const bool is_connected = context.peers.Find(PeerKind::kNode, node) != nullptr;
+    connected += is_connected;
+    awaits_one = awaits_one || (!is_connected && !disks.empty());
+  }
+  return awaits_one && 2 * connected <= disks_by_node.size();
+}
+
 }  // namespace
 
 std::vector<ClusterKey> SecretsOf(const Context& context) {
@@ -103,6 +117,7 @@ void MetadataCopies::Send() {
   const CopyWriter::Source source{state_, keys_, encoder, fingerprints, hurried_version_, now};
   std::map<CopyScope, uint64_t> sizes;
   const auto nodes = DisksByNode();
+  if (orders_ == 0 && AwaitsMostNodes(context_, nodes)) return;
   auto next = nodes.lower_bound(first_node_);
   for (size_t seen = 0, bytes = 0; seen < nodes.size() && bytes < kCopyBytesPerTurn; ++seen) {
     if (next == nodes.end()) next = nodes.begin();
