@@ -82,11 +82,13 @@ absl::StatusOr<Output> ListSettings(Session& session, const Arguments&) {
   const uint64_t limit = answer->settings().background_limit_bytes_per_second();
   const uint64_t deadline = answer->settings().rebuild_deadline_seconds();
   const uint64_t retention = answer->settings().trash_retention_seconds();
+  const uint64_t budget = answer->settings().shared_metadata_budget_bytes();
   return Output{
       .data = {{"rebuildDelay", delay},
                {"backgroundLimit", limit == 0 ? json::Json(nullptr) : json::Json(limit)},
                {"rebuildDeadline", deadline},
-               {"trashRetention", retention}},
+               {"trashRetention", retention},
+               {"sharedMetadataBudget", budget == 0 ? json::Json(nullptr) : json::Json(budget)}},
       .generation = answer->generation(),
       .table = Table::Properties(
           {{"rebuildDelay", {FormatSeconds(delay), absl::StrCat(delay)}},
@@ -94,7 +96,8 @@ absl::StatusOr<Output> ListSettings(Session& session, const Arguments&) {
            {"rebuildDeadline",
             {deadline == 0 ? "none" : FormatSeconds(deadline), absl::StrCat(deadline)}},
            {"trashRetention",
-            {retention == 0 ? "off" : FormatSeconds(retention), absl::StrCat(retention)}}})};
+            {retention == 0 ? "off" : FormatSeconds(retention), absl::StrCat(retention)}},
+           {"sharedMetadataBudget", budget == 0 ? Cell("default") : SizeCell(budget)}})};
 }
 
 absl::StatusOr<Output> SetRebuildDelay(Session& session, const Arguments& arguments) {

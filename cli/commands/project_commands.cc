@@ -35,13 +35,17 @@ absl::StatusOr<Output> ListProjects(Session& session, const Arguments&) {
                {"snapshot quota", kRight},
                {"objects", kRight},
                {"object quota", kRight},
-               {.title = "hosts", .align = kRight, .spare = 1}});
+               {.title = "hosts", .align = kRight, .spare = 1},
+               {.title = "metadata", .align = kRight, .spare = 3},
+               {.title = "metadata budget", .align = kRight, .spare = 4}});
   for (const ProjectInfo& info : answer.projects()) {
     const ProjectAmounts &used = info.used(), &quota = info.project().quota();
     table.AddRow({info.project().name(), info.project().prefix(), SizeCell(used.volume_bytes()),
                   QuotaCell(quota.volume_bytes()), SizeCell(used.snapshot_bytes()),
                   QuotaCell(quota.snapshot_bytes()), absl::StrCat(used.objects()),
-                  CountOrNone(quota.objects()), absl::StrCat(info.hosts_size())});
+                  CountOrNone(quota.objects()), absl::StrCat(info.hosts_size()),
+                  SizeCell(info.metadata().used_bytes()),
+                  QuotaCell(info.metadata().budget_bytes())});
   }
   return Output{.data = json::JsonOf(answer), .generation = answer.generation(), .table = table};
 }
@@ -66,16 +70,29 @@ absl::StatusOr<Output> ShowProject(Session& session, const Arguments& arguments)
        {"snapshotQuota", QuotaCell(project.quota().snapshot_bytes())},
        {"objects", absl::StrCat(info.used().objects())},
        {"objectQuota", CountOrNone(project.quota().objects())},
+       {"metadata", SizeCell(info.metadata().used_bytes())},
+       {"metadataBudget", QuotaCell(info.metadata().budget_bytes())},
        {"maxIops", CountOrNone(project.max_iops())},
        {"maxBw", MaxBandwidthCell(project)},
        {"templates", project.template_ids().empty() ? "all" : absl::StrJoin(info.templates(), " ")},
        {"hosts", absl::StrJoin(info.hosts(), " ")},
        {"initiators", absl::StrJoin(info.initiators(), " ")}});
+  if (info.has_shared_metadata()) {
+    lines.emplace_back("shared metadata", SizeCell(info.shared_metadata().used_bytes()));
+    lines.emplace_back("sharedMetadataBudget", QuotaCell(info.shared_metadata().budget_bytes()));
+  }
   // Only admins are told.
   if (!info.tokens().empty()) lines.emplace_back("tokens", absl::StrJoin(info.tokens(), " "));
   return Output{.data = json::JsonOf(info),
                 .generation = answer.generation(),
                 .table = Table::Properties(std::move(lines))};
+}
+
+// In a request 0 means the default, and whoever types it wants no metadata at all.
+absl::StatusOr<uint64_t> BudgetArgument(const Arguments& arguments, const char* word) {
+  if (arguments.Number(word) != 0 || arguments.Text(word) == kNoLimit)
+    return arguments.Number(word);
+  return UsageError("a metadata budget must be above 0; - stands for the default");
 }
 
 // 0 would mean no limit, and whoever types it wants the opposite.
@@ -90,6 +107,10 @@ absl::StatusOr<ProjectSettings> ProjectSettingsOf(const Arguments& arguments) {
   if (arguments.Has("snapshotQuota"))
     settings.set_snapshot_bytes(arguments.Number("snapshotQuota"));
   if (arguments.Has("objectQuota")) settings.set_objects(arguments.Number("objectQuota"));
+  if (arguments.Has("metadataBudget")) {
+    SP_ASSIGN_OR_RETURN(const uint64_t budget, BudgetArgument(arguments, "metadataBudget"));
+    settings.set_metadata_budget_bytes(budget);
+  }
   if (arguments.Has("maxIops")) settings.set_max_iops(arguments.Number("maxIops"));
   if (arguments.Has("maxBw")) settings.set_max_bandwidth_bytes(arguments.Number("maxBw"));
   for (const Arguments::Value& value : arguments.All("template")) {
@@ -120,6 +141,13 @@ absl::StatusOr<Output> DeleteProject(Session& session, const Arguments& argument
   return ChangeOutput(session.admin.Call(request));
 }
 
+absl::StatusOr<Output> SetSharedMetadataBudget(Session& session, const Arguments& arguments) {
+  SP_ASSIGN_OR_RETURN(const uint64_t budget, BudgetArgument(arguments, "SIZE"));
+  SettingsUpdateRequest request;
+  request.mutable_settings()->set_shared_metadata_budget_bytes(budget);
+  return ChangeOutput(session.admin.Call(request));
+}
+
 template <bool kRemoves>
 absl::StatusOr<Output> AssignToProject(Session& session, const Arguments& arguments) {
   ProjectAssignRequest request;
@@ -146,6 +174,9 @@ std::vector<Parameter> ProjectParameters() {
                 "The total size of its snapshots; - for no limit."),
           limit("objectQuota", "N", Kind::kNumber,
                 "The number of its volumes and snapshots; - for no limit."),
+          limit("metadataBudget", "SIZE", Kind::kSize,
+                "The metadata of its volumes, snapshots, tags and attachments; - for the default, "
+                "which follows the sizes of the disks. Needs feature level 6."),
           iops,
           limit("maxBw", "MB", Kind::kBandwidth,
                 "The most throughput of each volume, in MB per second or with a unit; - for no "
@@ -177,7 +208,10 @@ std::vector<Command> ProjectCommands() {
       {.pattern = "project NAME info",
        .summary = "Show one project with its limits, hosts and tokens",
        .terms = {{"deleted volumes", "The part of volumes that is in the trash, or being erased."},
-                 {"deleted snapshots", "The part of snapshots that is deleted, but not yet gone."}},
+                 {"deleted snapshots", "The part of snapshots that is deleted, but not yet gone."},
+                 {"metadata",
+                  "What its volumes, snapshots, tags and attachments take in metadata."},
+                 {"shared metadata", "The metadata of all projects together."}},
        .run = ShowProject},
       {.pattern = "project NAME create",
        .summary = "Create a project: a tenant whose tokens see only its own objects",
@@ -189,7 +223,8 @@ std::vector<Command> ProjectCommands() {
               .kind = Kind::kFlag,
               .help = "Existing volumes and snapshots with that prefix join the project."}},
             ProjectParameters()}),
-       .details = "Needs feature level 5. Without parameters it has no limits. See help projects.",
+       .details = "Needs feature level 5. Without parameters it has only the default metadata "
+                  "budget. See help projects.",
        .example = "project acme create quota 10T template default",
        .run = MakeProject},
       {.pattern = "project NAME update",
@@ -215,6 +250,17 @@ std::vector<Command> ProjectCommands() {
       {.pattern = "project NAME delete NAME",
        .summary = "Delete a project that has nothing left; repeat its name to confirm",
        .run = DeleteProject},
+      {.pattern = "mgmtConfig sharedMetadataBudget SIZE",
+       .summary = "Set the metadata budget of all projects together",
+       .values = {{.word = "SIZE",
+                   .value = "SIZE",
+                   .kind = Kind::kSize,
+                   .help = "Such as 500M; - for the default, which follows the sizes of the disks.",
+                   .choices = {kNoLimit}}},
+       .details = "Above the default, projects can outgrow the metadata copy on the disks, and a "
+                  "restore then loses recent changes. Needs feature level 6.",
+       .example = "mgmtConfig sharedMetadataBudget 500M",
+       .run = SetSharedMetadataBudget},
   };
 }
 

@@ -90,7 +90,7 @@ std::vector<Topic> ClusterTopics() {
       {{"authentication", "auth", "security", "tls"},
        "A locked cluster requires TLS and either a token or the cluster file.",
        {"access status", "access lock", "token NAME create", "access authority"}},
-      {{"projects", "tenant", "quota", "multi tenancy"},
+      {{"projects", "tenant", "quota", "budget", "multi tenancy"},
        "A project owns volumes, snapshots, hosts and tokens, and has quotas. Its tokens see "
        "nothing "
        "else. See docs/operations/projects.md.",

@@ -136,6 +136,8 @@ void Admin::Call(const SettingsListRequest&, Done<SettingsListAnswer> done) {
   settings.set_rebuild_deadline_seconds(
       static_cast<uint64_t>(metadata::RebuildDeadlineOf(state()).millis() / 1000));
   settings.set_trash_retention_seconds(state().cluster().settings().trash_retention_seconds());
+  settings.set_shared_metadata_budget_bytes(
+      state().cluster().settings().shared_metadata_budget_bytes());
   settings.set_background_limit_bytes_per_second(
       state().cluster().settings().background_limit_bytes_per_second());
   answer.set_generation(generation());

@@ -9,6 +9,8 @@
 #include "lib/api/roles.h"
 #include "lib/health/volume_health.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/metadata/state/access/metadata_budget.h"
+#include "lib/metadata/state/access/metadata_use.h"
 #include "lib/metadata/state/iscsi/iscsi.h"
 
 namespace storpool::api {
@@ -23,6 +25,9 @@ ProjectInfo InfoOfProject(const metadata::Records& r, const Project& project) {
   const metadata::Records::ProjectUse use = r.UseOf(project.name());
   *info.mutable_used() = use.all;
   *info.mutable_deleted() = use.deleted;
+  info.mutable_metadata()->set_used_bytes(
+      static_cast<uint64_t>(metadata::MetadataUseOf(r, project.name()).all));
+  info.mutable_metadata()->set_budget_bytes(metadata::MetadataBudgetOf(r, project));
   for (const auto& [key, host] : r.hosts.all()) {
     if (host.project() == project.name()) info.add_hosts(host.name());
   }
@@ -42,11 +47,15 @@ void Admin::Call(const ProjectListRequest& request, Done<ProjectListAnswer> done
       visitor == nullptr ? Standing{"", ACCESS_ROLE_ADMIN}
                          : StandingOf(*visitor, records, clock_.WallSeconds());
   if (!standing.ok()) return done(standing.status());
+  MetadataBudget shared;
+  shared.set_used_bytes(static_cast<uint64_t>(records.metadata_use.total.all));
+  shared.set_budget_bytes(metadata::SharedMetadataBudget(records));
   ProjectListAnswer answer;
   for (const auto& [name, key] : records.project_names) {
     if (!metadata::Owns(own, name) || !metadata::Owns(request.name(), name)) continue;
     ProjectInfo& info = *answer.add_projects() =
         InfoOfProject(records, *records.projects.Find(key));
+    if (own.empty()) *info.mutable_shared_metadata() = shared;
     if (standing->role != ACCESS_ROLE_ADMIN) continue;  // as for TokenList
     for (const auto& [version, record] : records.tokens.all()) {
       if (record.token().project() == name) info.add_tokens(record.token().name());

@@ -9,6 +9,10 @@ Json JsonOfAmounts(const ProjectAmounts& amounts) {
           {"objects", amounts.objects()}};
 }
 
+Json JsonOfBudget(const MetadataBudget& budget) {
+  return {{"usedBytes", budget.used_bytes()}, {"budgetBytes", budget.budget_bytes()}};
+}
+
 }  // namespace
 
 Json JsonOf(const ProjectInfo& info) {
@@ -18,6 +22,9 @@ Json JsonOf(const ProjectInfo& info) {
           {"quota", JsonOfAmounts(project.quota())},
           {"used", JsonOfAmounts(info.used())},
           {"deleted", JsonOfAmounts(info.deleted())},
+          {"metadata", JsonOfBudget(info.metadata())},
+          {"sharedMetadata",
+           info.has_shared_metadata() ? JsonOfBudget(info.shared_metadata()) : Json(nullptr)},
           {"maxIops", project.max_iops()},
           {"maxBw", project.max_bandwidth_bytes()},
           {"templates", ArrayOf(info.templates())},

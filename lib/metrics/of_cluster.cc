@@ -101,9 +101,20 @@ void AddProjects(const ProjectListAnswer& projects, Exposition& out) {
     add_bytes("snapshots", used.snapshot_bytes(), quota.snapshot_bytes());
     out.Gauge({"project_used_objects", "Volumes and snapshots, the trash included."},
               {{"project", name}}, used.objects());
+    out.Gauge({"project_metadata_used_bytes", "Metadata that counts against the budget."},
+              {{"project", name}}, info.metadata().used_bytes());
+    if (info.metadata().budget_bytes() != 0) {
+      out.Gauge({"project_metadata_budget_bytes", "The metadata budget, if there is one."},
+                {{"project", name}}, info.metadata().budget_bytes());
+    }
     if (quota.objects() == 0) continue;
     out.Gauge({"project_quota_objects", "The quota of those, if there is one."},
               {{"project", name}}, quota.objects());
+  }
+  if (projects.projects().empty()) return;
+  if (const uint64_t shared = projects.projects(0).shared_metadata().budget_bytes(); shared != 0) {
+    out.Gauge({"shared_metadata_budget_bytes", "The metadata budget of all projects together."}, {},
+              shared);
   }
 }
 

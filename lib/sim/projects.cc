@@ -4,10 +4,35 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "lib/metadata/state/access/metadata_use.h"
 #include "lib/metadata/state/access/projects.h"
 #include "lib/sim/admin_commands.h"
 
 namespace storpool::sim {
+namespace {
+
+// The counts that have followed each change equal those of the records as they are now.
+absl::Status CheckMetadataUse(const metadata::Records& r) {
+  metadata::Records fresh;
+  const auto count = [&fresh](const auto& records) {
+    for (const auto& [key, record] : records.all()) metadata::CountBytes(fresh, key, record, 1);
+  };
+  count(r.hosts);
+  count(r.attachments);
+  count(r.reservations);
+  count(r.iscsi);
+  for (const auto& [id, volume] : r.volumes.all()) fresh.volumes.Put(id, volume);
+  for (const auto& [name, key] : r.project_names) {
+    const int64_t said = metadata::MetadataUseOf(r, name).all;
+    const int64_t counted = metadata::MetadataUseOf(fresh, name).all;
+    if (said == counted) continue;
+    return absl::InternalError(absl::StrCat("project ", name, " is said to use ", said,
+                                            " bytes of metadata, not ", counted));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
 
 absl::Status CreateProjects(Cluster& cluster) {
   for (const char* name : {"v", "c"}) {
@@ -35,6 +60,7 @@ absl::Status CheckProjects(Cluster& cluster) {
     return absl::InternalError(absl::StrCat("project ", project.name(), " is said to use ", used,
                                             ", not ", counted[project.name()].ShortDebugString()));
   }
+  SP_RETURN_IF_ERROR(CheckMetadataUse(state.records()));
   ++cluster.site().work[Feature::kProjects];
   return absl::OkStatus();
 }

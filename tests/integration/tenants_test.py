@@ -86,8 +86,12 @@ class ProjectTest(TenantTest):
         self.assertIn("project acme of cluster", self.ctl("status", **tenant))
 
         self.assertEqual(self.data("project acme info")["used"]["volumeBytes"], 64 << 20)
-        self.assertRegex(self.metrics(self.ctl("token metrics create role read").strip()),
-                         r'storpool_project_used_bytes\{[^}]*"volumes"[^}]*\} 67108864')
+        self.ctl("project acme update metadataBudget 1K")
+        self.assertIn("metadata budget of 1 KiB", self.refusal("volume acme-v update tag a=b", **tenant))
+        self.assertEqual(self.data("project acme info")["metadata"]["budgetBytes"], 1024)
+        metrics = self.metrics(self.ctl("token metrics create role read").strip())
+        self.assertRegex(metrics, r'storpool_project_used_bytes\{[^}]*"volumes"[^}]*\} 67108864')
+        self.assertRegex(metrics, r"storpool_project_metadata_budget_bytes\{[^}]*\} 1024")
         self.assertRaises(urllib.error.HTTPError, self.metrics, token)
         self.assertIn("has a host named host1", self.refusal(
             f"cluster join {self.data('cluster token restricted')['token']} hostname host1 "

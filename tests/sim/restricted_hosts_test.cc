@@ -255,6 +255,22 @@ TEST(RestrictedHostTest, ItsRemediesNameNoOtherPod) {
   EXPECT_EQ(record()->runner().ShortDebugString(), "kind: CLIENT_POD");
 }
 
+TEST(RestrictedHostTest, WhatItRegistersIsBounded) {
+  HostileHost host(/*is_restricted=*/true);
+  host.change_sent = [](const std::string& from, ToMetadata& message) {
+    if (from != "client11" || !message.has_register_()) return;
+    message.mutable_register_()->mutable_client()->set_nbd_address(std::string(3000, 'a'));
+    message.mutable_register_()->mutable_runner()->set_kind(Runner::CLUSTER_RUN);
+    message.mutable_register_()->mutable_runner()->set_directory("/" + std::string(3000, 'd'));
+  };
+  const auto record = [&] { return host.state().FindClient(HostileHost::kClient); };
+  const uint64_t process = record()->process();
+  host.client().Crash();
+  host.client().Start();
+  ASSERT_TRUE(host.Happens([&] { return record()->process() != process; }));
+  EXPECT_LT(record()->ByteSizeLong(), 1024u);
+}
+
 TEST(RestrictedHostTest, ARemovedHostIsToldToStop) {
   HostileHost host(/*is_restricted=*/true);
   const std::string name =

@@ -49,13 +49,14 @@ function capacitySection({templates, capacity: {stored, usable, growthPerDay, fu
 
 function projectsSection() {
   const projects = ask("ProjectList", {}, 5000)?.projects ?? [];
+  /** @param {number} used @param {number} limit @param {Format} format */
+  const share = (used, limit, format) => [limit ? `${format(used)} of ${format(limit)}` : format(used), percentCell(used, limit)];
   /** @param {ProjectInfo} info @param {"volumeBytes" | "snapshotBytes" | "objects"} key @param {Format} format */
-  const cells = ({used, project: {quota}}, key, format) => [
-    quota[key] ? `${format(used[key])} of ${format(quota[key])}` : format(used[key]), percentCell(used[key], quota[key])];
+  const cells = ({used, project: {quota}}, key, format) => share(used[key], quota[key], format);
   return projects.length > 0 && section("projects", "Projects",
-    table(["project", "volumes", "of quota", "snapshots", "of quota", "objects", "of quota", "hosts"], projects.map((one) => [
+    table(["project", "volumes", "of quota", "snapshots", "of quota", "objects", "of quota", "metadata", "of budget", "hosts"], projects.map((one) => [
       one.project.name, ...cells(one, "volumeBytes", size), ...cells(one, "snapshotBytes", size), ...cells(one, "objects", String),
-      one.hosts.length])));
+      ...share(one.metadata.usedBytes, one.metadata.budgetBytes, size), one.hosts.length])));
 }
 
 /** @param {State["metadata"]} metadata */

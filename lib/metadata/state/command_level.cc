@@ -121,6 +121,10 @@ uint32_t LevelOfFields(const Command& command) {
         command.change_security().has_disks() || !command.change_security().left_behind().empty());
   needs(model::kProjectsLevel, !command.project().empty() || update.has_is_public() ||
                                    !command.create_token().token().project().empty());
+  needs(model::kMetadataBudgetsLevel,
+        command.change_project().create().settings().has_metadata_budget_bytes() ||
+            command.change_project().update().settings().has_metadata_budget_bytes() ||
+            command.update_settings().has_shared_metadata_budget_bytes());
   needs(model::kRestrictedHostsLevel, command.client_joined().serial() != 0);
   needs(model::kRunnersLevel,
         command.node_joined().has_runner() || command.client_joined().has_runner());

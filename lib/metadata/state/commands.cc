@@ -1,6 +1,7 @@
 #include "lib/metadata/state/commands.h"
 
 #include "lib/base/check.h"
+#include "lib/metadata/state/access/metadata_budget.h"
 #include "lib/metadata/state/access/project_scope.h"
 #include "lib/metadata/state/core/requests.h"
 #include "lib/metadata/state/restore/restoring.h"
@@ -111,6 +112,7 @@ absl::Status ApplyToHosts(Records& r, const Command& command, Outcome& out) {
 
 absl::Status ApplyOne(Records& r, const Command& command, Outcome& out) {
   if (!command.project().empty()) SP_RETURN_IF_ERROR(CheckScope(r, command.project(), command));
+  SP_RETURN_IF_ERROR(CheckMetadataBudgets(r, command));
   switch (command.what_case()) {
     case Command::kInit:
       return Apply(r, command.init(), out);
@@ -194,7 +196,10 @@ absl::Status Apply(Records& r, const Command& command, Outcome& out) {
     }
   }
   SP_RETURN_IF_ERROR(ApplyOne(r, command, out));
-  if (command.has_request()) KeepDone(r, command.request(), out.result);
+  if (command.has_request()) {
+    KeepDone(r, command.request(), out.result);
+    TrimRequestsOfProjects(r);
+  }
   if (command.by_operator() && r.cluster.restoring()) r.to_repeat.Put(r.to_repeat.size(), command);
   return absl::OkStatus();
 }

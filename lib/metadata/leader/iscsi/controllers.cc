@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/fullness.h"
+#include "lib/base/reasons.h"
 #include "lib/metadata/state/iscsi/iscsi.h"
 #include "lib/model/cluster_level.h"
 
@@ -42,8 +43,9 @@ void Controllers::Keep(const PeerState& peer, const KeepReservations& asked) {
   auto answer = [asker = context_.peers.StateOf(peer.link),
                  asked](const absl::StatusOr<CommandResult>& result) {
     // After other errors nobody knows: this leader ends, and the next one is asked.
-    if (asker->link == nullptr || (!result.ok() && !absl::IsFailedPrecondition(result.status())))
-      return;
+    const bool is_decided = result.ok() || absl::IsFailedPrecondition(result.status()) ||
+                            ErrorReason(result.status()) == reasons::kMetadataBudgetExceeded;
+    if (asker->link == nullptr || !is_decided) return;
     FromMetadata message;
     ReservationsKept& kept = *message.mutable_controller()->mutable_kept();
     kept.set_volume(asked.volume());

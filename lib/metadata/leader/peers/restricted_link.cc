@@ -13,6 +13,7 @@ namespace {
 
 // Parts of these messages are stored, or shown to people.
 constexpr size_t kKeptMessageBytesMax = 8192;
+constexpr size_t kNbdAddressBytesMax = 512;  // within kHostOverheadBytes
 constexpr size_t kSectionNameBytesMax = 32;
 
 bool MayNeedGrants(const FromMetadata& message) {
@@ -149,6 +150,9 @@ absl::Status RestrictedLink::ScreenRegister(Register& message) const {
   }
   message.set_host(own.name());
   message.mutable_client()->set_name(own.name());
+  if (message.client().nbd_address().size() > kNbdAddressBytesMax) {
+    message.mutable_client()->clear_nbd_address();
+  }
   return absl::OkStatus();
 }
 

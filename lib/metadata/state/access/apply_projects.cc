@@ -39,6 +39,9 @@ absl::Status TakeProjectSettings(const Records& r, const ProjectSettings& settin
   if (settings.has_volume_bytes()) quota.set_volume_bytes(settings.volume_bytes());
   if (settings.has_snapshot_bytes()) quota.set_snapshot_bytes(settings.snapshot_bytes());
   if (settings.has_objects()) quota.set_objects(settings.objects());
+  if (settings.has_metadata_budget_bytes()) {
+    project.set_metadata_budget_bytes(settings.metadata_budget_bytes());
+  }
   if (settings.has_max_iops()) project.set_max_iops(settings.max_iops());
   if (settings.has_max_bandwidth_bytes()) {
     project.set_max_bandwidth_bytes(settings.max_bandwidth_bytes());

@@ -133,7 +133,7 @@ constexpr ClassifiedFields kClassifiedFields[] = {
     {"IscsiCommand.Export", kInitiator, "initiator"},
     {"IscsiCommand.Export", kOwnVolume, "volume"},
 
-    {"metadata.Command", kPlain, "proposal request table_chains project"},
+    {"metadata.Command", kPlain, "proposal request table_chains project by_operator"},
     {"metadata.Command", kNested,
      "create_volume update_volume delete_volume undelete_volume purge_trash freeze_volume "
      "revert_volume rebase_volume create_snapshots attach detach reassign change_iscsi"},

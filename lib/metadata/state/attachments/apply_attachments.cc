@@ -11,6 +11,7 @@
 #include "absl/strings/str_join.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
+#include "lib/metadata/state/access/metadata_budget.h"
 #include "lib/metadata/state/access/restricted_hosts.h"
 #include "lib/metadata/state/attachments/attachments.h"
 #include "lib/metadata/state/attachments/fences.h"
@@ -351,12 +352,13 @@ absl::Status Apply(Records& r, const AttachmentChanged& c, Outcome& out) {
     return absl::OkStatus();
   }
   const bool refused = a.detaching() && !c.error().empty();
+  const bool keeps_texts = HasRoomForTexts(r, c);
   if (refused) {
     a.set_detaching(false);
-    record.set_detach_error(c.error());
+    record.set_detach_error(keeps_texts ? c.error() : "see the log of the client");
     record.clear_next_rights();
   }
-  a.set_device(c.attached() ? c.device() : "");
+  a.set_device(c.attached() && keeps_texts ? c.device() : "");
   PutAttachment(r, record);
   TouchAttachment(r, c.volume(), c.client(), out);
   if (refused) ForgetWaiting(r, c.volume(), out);  // the whole move is off

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "lib/base/check.h"
+#include "lib/metadata/state/access/metadata_use.h"
 #include "lib/metadata/state/access/projects.h"
 #include "lib/metadata/state/core/keys.h"
 #include "lib/metadata/state/core/versions.h"
@@ -65,6 +66,7 @@ void IndexService(Records& r, uint64_t id, const Record* before, const Record* n
 }
 
 void IndexVolume(Records& r, uint64_t id, const Volume* before, const Volume* now) {
+  CountChange(r, id, before, now);
   if (before != nullptr) CountForProject(r, *before, -1);
   if (now != nullptr) CountForProject(r, *now, 1);
   // Its former project must forget it, and its new one learn of its attachments.
@@ -133,6 +135,7 @@ void IndexLayer(Records& r, Records::Pair key, const LayerRecord* before, const 
 
 void IndexOperation(Records& r, uint64_t id, const OperationRecord* before,
                     const OperationRecord* now) {
+  CountChange(r, id, before, now);
   if (before != nullptr) {
     CountForProject(r, *before, -1);
     for (const auto& one : before->snapshots()) {
@@ -153,8 +156,9 @@ void IndexOperation(Records& r, uint64_t id, const OperationRecord* before,
   if (!clone.empty()) r.names[clone] = now->clone_id();
 }
 
-void IndexAttachment(Records& r, Records::Pair key, const AttachmentRecord* /*before*/,
+void IndexAttachment(Records& r, Records::Pair key, const AttachmentRecord* before,
                      const AttachmentRecord* now) {
+  CountChange(r, key, before, now);
   const auto [volume, client] = key;
   const Volume* attached = r.volumes.Find(volume);
   Remember(r, {Kind::kAttachment, volume, client}, "",
@@ -175,6 +179,7 @@ void IndexAttachment(Records& r, Records::Pair key, const AttachmentRecord* /*be
 
 void IndexRequest(Records& r, uint64_t version, const RequestRecord* before,
                   const RequestRecord* now) {
+  CountChange(r, version, before, now);
   if (before != nullptr) r.done.erase({before->request().project(), before->request().id()});
   if (now != nullptr) r.done[{now->request().project(), now->request().id()}] = version;
 }
@@ -185,6 +190,7 @@ void IndexProject(Records& r, uint64_t key, const Project* before, const Project
 }
 
 void IndexHost(Records& r, uint64_t key, const Host* before, const Host* now) {
+  CountChange(r, key, before, now);
   if (before != nullptr) r.restricted_clients.erase({before->restriction().client(), key});
   if (now == nullptr || !now->has_restriction()) return;
   r.restricted_clients.insert({now->restriction().client(), key});
@@ -218,8 +224,10 @@ Records::Records()
       formers("former/", collections),
       requests("request/", collections, std::bind_front(IndexRequest, std::ref(*this))),
       tokens("token/", collections),
-      iscsi("iscsi/", collections),
-      reservations("reservations/", collections),
+      iscsi("iscsi/", collections,
+            std::bind_front(CountChange<uint64_t, IscsiSettings>, std::ref(*this))),
+      reservations("reservations/", collections,
+                   std::bind_front(CountChange<uint64_t, ScsiReservations>, std::ref(*this))),
       projects("project/", collections, std::bind_front(IndexProject, std::ref(*this))),
       revocations("revocation/", collections),
       staged("staged/", collections),

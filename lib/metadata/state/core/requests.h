@@ -1,8 +1,9 @@
 // Requests that their callers have given an id, so that they can say them again when the answer was
 // lost: what was done is answered, and not done again.
 //
-// Invariants: the newest kRequestsKept that were done are known. One that failed is not among them,
-// nor one whose snapshots could not be made: said again, it is tried again.
+// Invariants: the newest kRequestsKept that were done are known, those of projects as far as they
+// have room (metadata_budget.h). One that failed is not among them, nor one whose snapshots could
+// not be made: said again, it is tried again.
 #pragma once
 
 #include <cstddef>
