@@ -13,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "bindings/c/errors.h"
 #include "bindings/c/machine_settings.h"
+#include "lib/api/admin_methods.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/embed/cluster_file.h"
@@ -204,6 +205,8 @@ int sp_cluster::Call(const google::protobuf::Message& request, google::protobuf:
   if (const int why = WhyNotCall(); why != SP_OK) return why;
   const absl::Status status =
       Shielded([&] { return admin_->Call(request, answer, DeadlineIn(admin_timeout_ms_)); });
+  const std::string* warning = storpool::api::WarningOf(answer);
+  storpool::capi::ReportWarning(status.ok() && warning != nullptr ? *warning : "");
   return status.ok() ? SP_OK : Failed(status);
 }
 

@@ -16,6 +16,7 @@ namespace {
 
 // These have no destructors, because the host's own destructors may still call the library.
 thread_local char last_message[2048];
+thread_local char last_warning[512];
 thread_local char last_details[4096];  // a serialized ApiError
 thread_local int last_details_bytes = 0;
 
@@ -111,6 +112,10 @@ int Report(const absl::Status& status) {
   return Report(ErrorOf(status), std::string(status.message()), details);
 }
 
+void ReportWarning(std::string_view text) {
+  last_warning[text.copy(last_warning, sizeof(last_warning) - 1)] = '\0';
+}
+
 int Missing(std::string_view argument) {
   return Report(SP_EINVAL, "the argument " + std::string(argument) + " is null or empty");
 }
@@ -122,6 +127,8 @@ const char* sp_strerror(int error) { return storpool::capi::MeaningOf(error).tex
 int sp_errno(int error) { return storpool::capi::MeaningOf(error).errno_value; }
 
 const char* sp_last_message(void) { return storpool::capi::last_message; }
+
+const char* sp_last_warning(void) { return storpool::capi::last_warning; }
 
 void sp_last_error(void (*visit)(void* context, const sp_error_details* details), void* context) {
   if (visit == nullptr) return;

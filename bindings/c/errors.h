@@ -17,6 +17,8 @@ int Report(const absl::Status& status);
 // The reason, objects and remedies of `details` become those of sp_last_error().
 int Report(int error, std::string_view text, ApiError details);
 ApiError LastDetails();
+// Becomes the thread's sp_last_warning().
+void ReportWarning(std::string_view text);
 // SP_EINVAL, for a required argument that is null or empty.
 int Missing(std::string_view argument);
 

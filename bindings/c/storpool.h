@@ -104,6 +104,13 @@ int sp_errno(int error);
  */
 const char* sp_last_message(void);
 
+/*
+ * Empty, unless the calling thread's last admin command withdrew access, and most nodes with disks
+ * could not store that: it is in effect, but a metadata restore could undo it. Never NULL. Valid
+ * until this thread next calls the library. Since version 4.
+ */
+const char* sp_last_warning(void);
+
 typedef struct sp_remedy {
   const char* text;
   const char* commands; /* for a shell, one on each line; words in capitals are placeholders */

@@ -12,6 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "bindings/c/storpool_admin.h"
+
 #define CHECK(condition)                                                      \
   do {                                                                        \
     if (!(condition)) {                                                       \
@@ -488,6 +490,10 @@ int main(int argc, char** argv) {
   closing(cluster);
   failing_over(cluster);
   taken_away(cluster);
+  tell_cluster("stop 3"); /* Most nodes are down now. */
+  CHECK(sp_call(cluster, "TokenCreate", "{\"name\": \"a\", \"role\": 1}", NULL) == SP_OK);
+  CHECK(sp_token_delete(cluster, "a") == SP_OK && strstr(sp_last_warning(), "1 of 3") != NULL);
+  CHECK(sp_call(cluster, "TokenList", NULL, NULL) == SP_OK && *sp_last_warning() == '\0');
   sp_cluster_free(cluster);
   end_cluster();
   return 0;

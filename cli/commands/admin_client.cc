@@ -132,7 +132,7 @@ absl::Status AdminClient::Ask(const google::protobuf::Message& request,
     return client_->Send(request, answer, {.answer = Duration::Seconds(timeout_seconds)});
   });
   const std::string* warning = api::WarningOf(answer);
-  if (warning != nullptr && !warning->empty()) warning_ = *warning;
+  if (status.ok() && warning != nullptr && !warning->empty()) warning_ = *warning;
   return status;
 }
 

@@ -139,7 +139,11 @@ int Perform(const Options& options, const std::vector<Command>& commands,
     return ReportUsage(absl::InvalidArgumentError("this command does not support --dry-run"), words,
                        options.form, world, where);
   }
-  const absl::StatusOr<Output> output = options.watch ? Watch(run, session) : run();
+  absl::StatusOr<Output> output = options.watch ? Watch(run, session) : run();
+  if (!admin.warning().empty()) {
+    world.err << where << "Warning: " << admin.warning() << "\n";
+    if (output.ok() && output->data.is_object()) output->data["warning"] = admin.warning();
+  }
   if (!output.ok()) return ReportFailure(output.status(), words, options.form, world, where);
   if (options.watch) return output->all_well ? kOk : kNotWell;
   world.out << Rendered(*output, options.form, world.columns());

@@ -149,6 +149,8 @@ absl::StatusOr<Output> RemoveHost(Session& session, const Arguments& arguments) 
   absl::StatusOr<ChangeAnswer> answer = session.admin.Call(request);
   if (!answer.ok() || arguments.Has("noWait")) return ChangeOutput(answer);
   SP_RETURN_IF_ERROR(FollowRemoval(session, name));
+  // Asked again, metadata answers when the end of the removal is in the nodes' copies.
+  session.admin.Call(request).IgnoreError();
   answer->set_info(
       absl::StrCat("host ", name, " is removed; if it was set up with 'cluster ",
                    "create' or 'cluster join', run 'storpoolctl cluster leave' on it"));

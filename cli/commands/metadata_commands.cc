@@ -57,7 +57,10 @@ absl::StatusOr<Output> MakeMetadata(Session& session, const Arguments& arguments
 
 absl::StatusOr<Output> Restore(Session&, const Arguments& arguments) {
   const std::string folder = arguments.Text("FOLDER");
-  if (absl::Status s = embed::RestoreMetadata(arguments.Text("FILE"), folder); !s.ok()) return s;
+  using enum metadata::ContinueFrom;
+  const absl::Status restored = embed::RestoreMetadata(
+      arguments.Text("FILE"), folder, arguments.Has("backupOnly") ? kBackup : kNewest);
+  if (!restored.ok()) return restored;
   std::string text =
       "OK\n"
       "metadata accepts no changes until every known node has registered\n";
@@ -122,9 +125,15 @@ std::vector<Command> MetadataCommands() {
       {.pattern = "metadata restore FILE FOLDER",
        .summary = "Restore a lost metadata directory from a backup",
        .values = {path("FILE", "A file written by metadata backup."), path("FOLDER", kFolderHelp)},
+       .parameters = {{.word = "backupOnly",
+                       .kind = Kind::kFlag,
+                       .help = "Continue from the backup although the disks have a newer state, to "
+                               "undo bad changes of the configuration. Data and withdrawals of "
+                               "access are not undone."}},
        .details =
            "Works offline. Put the cluster file into FOLDER too, then start storpool_metadata on "
-           "it. Volumes stay attached; changes are blocked until every known node has registered.",
+           "it. Volumes stay attached; changes are blocked until every known node has registered. "
+           "From feature level 6, metadata continues from the newest state on the disks.",
        .run = Restore},
       {.pattern = "metadata backup FILE",
        .summary = "Back up all metadata to a file",

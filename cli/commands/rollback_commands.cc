@@ -75,7 +75,7 @@ std::vector<Command> RollbackCommands() {
        .details = "If a name is in use, nothing is adopted: adopt that one with rename first.",
        .run = AdoptForgotten},
       {.pattern = "metadata confirmRollback",
-       .summary = "Resume snapshot expiry after a rollback of metadata",
+       .summary = "Resume snapshot expiry after a restore or rollback of metadata",
        .details =
            "Check snapshot list first: expiry dates that were extended after the older state "
            "have their old values again, and overdue snapshots are deleted.",

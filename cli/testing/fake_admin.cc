@@ -45,8 +45,9 @@ std::string NameIn(const Request& request) {
 template <class Request, class Answer>
 void Fill(FakeAdmin&, const Request&, Answer&) {}
 template <class Request>
-void Fill(FakeAdmin&, const Request&, ChangeAnswer& answer) {
+void Fill(FakeAdmin&, const Request& request, ChangeAnswer& answer) {
   answer.set_generation(8);
+  if (NameIn(request) == "unstored") answer.set_warning("a metadata restore could undo it");
 }
 
 void Fill(FakeAdmin&, const DiskAddRequest&, DiskAddAnswer& answer) {

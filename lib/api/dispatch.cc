@@ -6,6 +6,7 @@
 #include "lib/api/admin.h"
 #include "lib/api/reconnects.h"
 #include "lib/api/roles.h"
+#include "lib/api/withdrawals.h"
 #include "lib/base/check.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/access/project_scope.h"
@@ -98,6 +99,7 @@ void Admin::Run(const Message& request, std::shared_ptr<Message> answer, metadat
     }));
   };
   if (caller.request_id().empty() || MethodOf(request).is_query()) {
+    ended = AfterWithdrawals(leader_, clock_, MethodOf(request), caller, answer, std::move(ended));
     return Dispatch(*this, leader_, clock_, request, std::move(answer), caller, std::move(ended));
   }
   const std::string fingerprint = FingerprintOf(caller.request_id(), request) + caller.project();
@@ -110,6 +112,7 @@ void Admin::Run(const Message& request, std::shared_ptr<Message> answer, metadat
 
 void Admin::RunAttempt(const Message& request, std::shared_ptr<Message> answer,
                        metadata::Caller caller, Ended ended) {
+  ended = AfterWithdrawals(leader_, clock_, MethodOf(request), caller, answer, std::move(ended));
   const AdminMethod::Effect effect = MethodOf(request).effect;
   const bool is_raise = request.GetDescriptor() == ClusterLevelRaiseRequest::descriptor();
   if (effect == AdminMethod::Effect::kDirect) {

@@ -87,6 +87,16 @@ NeededPeers PeersNeededBy(const google::protobuf::Message& request, const metada
   return needed;
 }
 
+bool MayBeBackSoon(const metadata::Leader& leader, const env::Clock& clock,
+                   const metadata::PeerFacts& peer) {
+  if (peer.up || peer.stopped) return false;
+  if (peer.change != 0) {
+    return clock.Now() - std::max(peer.last_heard, peer.down_since) < kReconnectTime;
+  }
+  const Duration led = Duration::Seconds(clock.WallSeconds() - leader.live().started_seconds());
+  return led >= Duration() && led < kReconnectTime;
+}
+
 struct PeersCommand {
   metadata::Leader& leader;
   const env::Clock& clock;
@@ -97,22 +107,11 @@ struct PeersCommand {
   Commands::Ended ended;
   int repeats = 0;
 
-  bool MayBeBackSoon(const metadata::PeerFacts& peer) const {
-    if (peer.up || peer.stopped) return false;
-    if (peer.change != 0) {
-      return clock.Now() - std::max(peer.last_heard, peer.down_since) < kReconnectTime;
-    }
-    const Duration led = Duration::Seconds(clock.WallSeconds() - leader.live().started_seconds());
-    return led >= Duration() && led < kReconnectTime;
-  }
-
   bool HasPeerReconnecting() const {
-    const auto node_is = [this](uint32_t id) {
-      const Node* node = leader.state().FindNode(id);
-      return node != nullptr && node->up() && MayBeBackSoon(leader.live().node(id));
-    };
+    const auto node_is = [this](uint32_t id) { return IsNodeReconnecting(leader, clock, id); };
     const auto client_is = [this](uint32_t id) {
-      return leader.state().FindClient(id) != nullptr && MayBeBackSoon(leader.live().client(id));
+      return leader.state().FindClient(id) != nullptr &&
+             MayBeBackSoon(leader, clock, leader.live().client(id));
     };
     return std::ranges::any_of(needed.nodes, node_is) ||
            std::ranges::any_of(needed.clients, client_is);
@@ -152,6 +151,11 @@ void RunWhenConnected(const std::shared_ptr<PeersCommand>& command) {
 }
 
 }  // namespace
+
+bool IsNodeReconnecting(const metadata::Leader& leader, const env::Clock& clock, uint32_t id) {
+  const Node* node = leader.state().FindNode(id);
+  return node != nullptr && node->up() && MayBeBackSoon(leader, clock, leader.live().node(id));
+}
 
 void RunAcrossReconnects(metadata::Leader& leader, const env::Clock& clock,
                          const google::protobuf::Message& request, const metadata::Caller& caller,

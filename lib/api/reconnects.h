@@ -5,6 +5,7 @@
 // after their connection ended. A command that changes the log runs once.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 
 #include "lib/api/commands.h"
@@ -19,6 +20,9 @@ namespace storpool::api {
 
 // Peers try to connect at least once a second.
 inline constexpr Duration kReconnectTime = Duration::Seconds(5);
+
+// Whether its connection has just ended, or this leader has just begun, and it may be back soon.
+bool IsNodeReconnecting(const metadata::Leader& leader, const env::Clock& clock, uint32_t id);
 
 using CommandHandler = std::function<void(const google::protobuf::Message&, Commands::Ended)>;
 

@@ -29,7 +29,7 @@ void Admin::Call(const ForgottenAdoptRequest& request, Done<ChangeAnswer> done) 
 void Admin::Call(const RollbackConfirmRequest& request, Done<ChangeAnswer> done) {
   const bool was_unverified = leader_.restored_security().is_unverified();
   leader_.restored_security().Confirm();
-  if (was_unverified && !state().cluster().has_rollback()) {
+  if (was_unverified && !state().cluster().has_rollback() && !state().cluster().expiry_held()) {
     ChangeAnswer answer;
     answer.set_generation(generation());
     return done(std::move(answer));

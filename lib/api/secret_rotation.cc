@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/admin.h"
+#include "lib/api/withdrawals.h"
 #include "lib/health/security.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/model/cluster_level.h"
@@ -64,7 +65,12 @@ void Admin::Call(const SecretRotateRequest& request, Done<ChangeAnswer> done) {
     }
   }
   if (!allowed.ok()) return done(allowed);
-  Change(std::move(command), std::move(done));
+  if (phase != SecretRotation::RETIRE) return Change(std::move(command), std::move(done));
+  // The old secret may be thrown away afterwards, so the new one must open the metadata copy.
+  AwaitCopies(leader_, clock_, /*version=*/0, kAnswerTime,
+              [this, command = std::move(command), done = std::move(done)]() mutable {
+                Change(std::move(command), std::move(done));
+              });
 }
 
 void Admin::Call(const AccessEncryptRequest& request, Done<ChangeAnswer> done) {

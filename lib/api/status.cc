@@ -91,6 +91,7 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
   all.Append(health::OfDiskKeys(leader_));
   all.Append(health::OfBackups(leader_, clock_.WallSeconds()));
   all.Append(health::OfRestoration(leader_));
+  all.Append(health::OfMetadataCopies(leader_));
   all.Append(health::OfFaultSets(leader_));
   all.Append(health::OfTables(leader_));
   all.Append(health::OfRequests(leader_, causes, now));  // A symptom comes after its causes.

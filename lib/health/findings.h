@@ -86,6 +86,9 @@ Findings OfMetadataLog(const MetadataStatusAnswer& status);
 // findings_of_rollback.cc
 Findings OfRollback(const metadata::Leader& leader);
 
+// findings_of_copies.cc
+Findings OfMetadataCopies(const metadata::Leader& leader);
+
 // findings_of_disks.cc
 Findings OfDisks(const metadata::Leader& leader, Instant now, StatusAnswer& answer);
 

@@ -48,6 +48,16 @@ void AddUnconfirmed(const metadata::Rollback& rollback, Findings& findings) {
                "storpoolctl attach list", "storpoolctl metadata confirmRollback"});
 }
 
+void AddHeldExpiry(Findings& findings) {
+  findings
+      .Add(Finding::WARNING, "expiry-held", "metadata",
+           "snapshots do not expire until you confirm their expiry dates")
+      .Because("metadata was restored, and may have lost the last changes of those dates")
+      .Until("you confirm them")
+      .Remedy("review the expiry dates, then confirm; overdue snapshots are then deleted",
+              {"storpoolctl snapshot list", "storpoolctl metadata confirmRollback"});
+}
+
 void AddUnverifiedSecurity(Findings& findings) {
   findings
       .Add(Finding::CRITICAL, "security-unverified", "metadata",
@@ -124,6 +134,8 @@ Findings OfRollback(const metadata::Leader& leader) {
     AddHalted(state, *halted, findings);
   } else if (state.cluster().has_rollback()) {
     AddUnconfirmed(state.cluster().rollback(), findings);
+  } else if (state.cluster().expiry_held()) {
+    AddHeldExpiry(findings);
   }
   if (state.cluster().restoring()) return findings;
   if (leader.restored_security().is_unverified()) AddUnverifiedSecurity(findings);

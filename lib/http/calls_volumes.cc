@@ -118,7 +118,13 @@ void DeleteOrDetach(api::Commands& commands, const VolumeDeleteRequest& remove,
     auto take_detached = [&commands, remove,
                           done = std::move(done)](absl::StatusOr<ChangeAnswer> detached) mutable {
       if (!detached.ok()) return done(std::move(detached));
-      commands.Call(remove, std::move(done));
+      metadata::Caller asking = done.caller();
+      auto keep_warning = [warning = detached->warning(),
+                           done = std::move(done)](absl::StatusOr<ChangeAnswer> answer) mutable {
+        if (answer.ok() && answer->warning().empty()) answer->set_warning(warning);
+        done(std::move(answer));
+      };
+      commands.Call(remove, Done(std::move(keep_warning), std::move(asking)));
     };
     commands.Call(detach, Done(std::move(take_detached), caller));
   };

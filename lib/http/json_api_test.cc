@@ -378,6 +378,17 @@ TEST_F(JsonApiTest, AChangeSaysItsGenerationAlsoIfItIsNone) {
   EXPECT_EQ(acquired.at("generation"), Generation());
 }
 
+TEST_F(JsonApiTest, AWithdrawalThatMostNodesLackHasAWarning) {
+  admin_.Call(ClusterLevelRaiseRequest(), [](const auto& raised) { EXPECT_TRUE(raised.ok()); });
+  for (const uint32_t node : {2, 3}) cluster_.node(node).Kill(true);
+  cluster_.Run(Duration::Seconds(10));
+  EXPECT_FALSE(Post("iSCSIConfig", R"({"commands":[{"createInitiator":
+      {"name":"a","username":"","secret":""}}]})")
+                   .contains("warning"));
+  const Json deleted = Post("iSCSIConfig", R"({"commands":[{"deleteInitiator":{"name":"a"}}]})");
+  EXPECT_THAT(deleted.value("warning", ""), HasSubstr("only 1 of 3 nodes"));
+}
+
 TEST_F(JsonApiTest, WhatIsNotHereNamesTheWayOut) {
   EXPECT_THAT(Error(Method::kPost, "DiskRetrim/10").at("descr").get<std::string>(),
               HasSubstr("retrimmed"));

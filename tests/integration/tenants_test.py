@@ -235,6 +235,31 @@ class RestrictedHostTest(TenantTest):
             host.start("join", self.data("cluster token restricted")["token"], *host.words)
         self.ctl(f"cluster leave directory {host.directory}", host)
 
+    def test_a_withdrawal_warns_without_most_nodes_and_outlives_a_restore_of_the_backup(self):
+        first, second = self.cluster(2)
+        for name in ("early", "late", "last"):
+            self.ctl(f"token {name} create role read")
+        self.ctl("volume v create size 1M")
+        self.ctl(f"metadata backup {self.path('backup')}")
+        self.ctl("volume v rename mistake")
+        self.assertEqual(self.tries("token early delete early").stderr, "")
+        self.stop(second)
+        self.assertIn("only 1 of 2 nodes", self.tries("token late delete late").stderr)
+        self.assertIn("only 1 of 2 nodes", self.data("token last delete last")["warning"])
+        self.until("a finding says so", lambda: ("copy-outdated", "metadata") in self.kinds())
+        self.assertNotIn("warning", self.data("volume mistake tag a=b"))
+        self.stop(first)
+        folder = first.directory + "/metadata"
+        os.rename(folder, self.path("lost"))
+        self.ctl(f"metadata restore {self.path('backup')} {folder} backupOnly")
+        os.link(self.path("lost/cluster"), folder + "/cluster")
+        self.run_again(first)
+        self.run_again(second)
+        self.until("the restore is over",
+                   lambda: self.tries("volume w create size 1M").returncode == 0)
+        self.assertEqual([one["name"] for one in self.data("volume list")], ["v", "w"])
+        self.assertNotRegex(self.ctl("token list"), "early|late|last")
+
     def test_a_client_of_a_manual_setup_needs_only_its_file(self):
         self.cluster(1)
         token = self.data("cluster token restricted")["token"]

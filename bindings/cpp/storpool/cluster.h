@@ -67,6 +67,10 @@ struct Credentials {
   std::string token, authority;
 };
 
+// Empty, unless this thread's last admin command, such as DeleteToken or Detach, withdrew access
+// that a metadata restore could bring back.
+inline std::string LastWarning() { return sp_last_warning(); }
+
 class Cluster {
  public:
   // kPermissionDenied: another cluster, or a wrong secret. kTimedOut: metadata did not answer.

@@ -275,7 +275,8 @@ absl::Status InitMetadataStore(const std::string& folder, const ClusterFile& clu
 
 // `backup` names `content` in errors.
 static absl::Status RestoreFrom(const std::string& content, const std::string& backup,
-                                const std::string& folder) {
+                                const std::string& folder,
+                                metadata::ContinueFrom from = metadata::ContinueFrom::kNewest) {
   if (absl::Status s = MakeFolder(folder); !s.ok()) return s;
   const absl::StatusOr<ClusterFile> cluster = LoadClusterFile(ClusterFilePath(folder));
   if (!cluster.ok() && !absl::IsNotFound(cluster.status())) return cluster.status();
@@ -286,7 +287,7 @@ static absl::Status RestoreFrom(const std::string& content, const std::string& b
     if (!database.ok()) return database.status();
     auto state = (*database)->Store("state");
     if (!state.ok()) return state.status();
-    const absl::Status restored = metadata::Restore(content, **state);
+    const absl::Status restored = metadata::Restore(content, **state, from);
     if (!restored.ok()) {
       return absl::Status(restored.code(), absl::StrCat(backup, ": ", restored.message()));
     }
@@ -309,11 +310,12 @@ static absl::Status RestoreFrom(const std::string& content, const std::string& b
   return FinishStore(folder);
 }
 
-absl::Status RestoreMetadata(const std::string& backup, const std::string& folder) {
+absl::Status RestoreMetadata(const std::string& backup, const std::string& folder,
+                             metadata::ContinueFrom from) {
   SP_RETURN_IF_ERROR(CheckNoStore(folder));
   const absl::StatusOr<std::string> content = ReadBackup(backup);
   if (!content.ok()) return content.status();
-  SP_RETURN_IF_ERROR(RestoreFrom(*content, backup, folder));
+  SP_RETURN_IF_ERROR(RestoreFrom(*content, backup, folder, from));
   // A directory also has the secrets that a backup file lacks.
   SP_RETURN_IF_ERROR(CopyIfMissing(ClusterFilePath(backup), ClusterFilePath(folder)));
   return CopyIfMissing(server::TokenFilePath(backup), server::TokenFilePath(folder));

@@ -14,6 +14,7 @@
 #include "lib/env/key_value.h"
 #include "lib/env/reactor.h"
 #include "lib/env/replicated_log.h"
+#include "lib/metadata/state/restore/backup.h"
 #include "lib/server/config/cluster_file.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
@@ -84,7 +85,8 @@ absl::Status InitMetadataStore(const std::string& folder, const ClusterFile& clu
 // Makes the store of `folder` from a backup, or from what is left in a damaged folder.
 // kAlreadyExists if there is one; a cluster file that is there must be that of the backup. The
 // daemon names and grants nothing before every known node has registered (R22).
-absl::Status RestoreMetadata(const std::string& backup, const std::string& folder);
+absl::Status RestoreMetadata(const std::string& backup, const std::string& folder,
+                             metadata::ContinueFrom from = metadata::ContinueFrom::kNewest);
 
 // The same from what disks have (lib/metadata/state/restore/metadata_copy.h). The folder has the
 // cluster file.

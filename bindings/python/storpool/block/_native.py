@@ -4,6 +4,7 @@ from __future__ import annotations
 import ctypes
 import json
 import operator
+import warnings
 from collections.abc import Iterable
 from ctypes import POINTER, c_char_p, c_int, c_int64, c_size_t, c_uint32, c_uint64, c_void_p
 from pathlib import Path
@@ -58,6 +59,7 @@ VolumeVisitor = ctypes.CFUNCTYPE(c_int, c_void_p, POINTER(VolumeInfo))
 _SIGNATURES: dict[str, tuple[Any, ...]] = {
     "sp_errno": (c_int, c_int),
     "sp_last_message": (c_char_p,),
+    "sp_last_warning": (c_char_p,),
     "sp_last_error": (None, ErrorVisitor, c_void_p),
     "sp_cluster_new": (c_void_p,),
     "sp_cluster_set": (c_int, c_void_p, c_char_p, c_char_p),
@@ -158,6 +160,12 @@ def _last_error(result: int) -> Error:
     _library.sp_last_error(
         ErrorVisitor(lambda _, details: vars(failure).update(json.loads(details[0].json))), None)
     return failure
+
+
+def pass_warning_on() -> None:
+    """Issues the warning of this thread's last admin command, for the line of the user's call."""
+    if text := _library.sp_last_warning():
+        warnings.warn(text.decode(errors="replace"), RuntimeWarning, stacklevel=3)
 
 
 def call(name: str, *arguments: Any) -> int:

@@ -130,6 +130,7 @@ class _Image:
     def detach(self, client: int | None = None, *, force: bool = False) -> None:
         """Detaches it from one client or all. `force` fences those that have it open."""
         self._call("sp_volume_detach", client or 0, force)
+        _native.pass_warning_on()
 
     @property
     def _reference(self) -> str:

@@ -155,8 +155,9 @@ void Expiry::Tick(Instant now) {
   ticked_at_ = now;
   Checkpoint(now);
   if (expiring_ || IsPaused(now) || !state_.initialized()) return;
-  // After a rollback a snapshot may lack the extension that it was given.
-  if (state_.cluster().restoring() || state_.cluster().has_rollback()) return;
+  // After a rollback or restore a snapshot may lack the extension that it was given.
+  const ClusterRecord& cluster = state_.cluster();
+  if (cluster.restoring() || cluster.has_rollback() || cluster.expiry_held()) return;
   DateByLife(now, wall);
   Command command;
   DeleteExpired& expired = *command.mutable_delete_expired();

@@ -6,6 +6,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/metadata/state/access/projects.h"
 #include "lib/metadata/state/cluster/hosts.h"
@@ -14,6 +15,7 @@
 #include "lib/metadata/state/core/versions.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/iscsi/iscsi.h"
+#include "lib/metadata/state/iscsi/iscsi_draft.h"
 #include "lib/metadata/state/restore/restoring.h"
 #include "lib/metadata/state/volumes/moves.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
@@ -287,7 +289,14 @@ absl::Status AssignToProject(Records& r, const ProjectAssignRequest& c, Outcome&
   return InvalidParam("name a volume, a snapshot, a host or an initiator");
 }
 
-void RestoreProjects(Records& r, const RestoredProjects& c, Outcome& out) {
+absl::Status RestoreProjects(Records& r, const RestoredProjects& c, Outcome& out) {
+  if (c.has_iscsi()) {
+    IscsiDraft draft(r);
+    draft.NarrowTo(c.iscsi());
+    SP_ASSIGN_OR_RETURN(IscsiSettings narrowed, draft.Finish());
+    r.iscsi.Put(0, std::move(narrowed));
+    BumpGeneration(r, out);
+  }
   for (const Project& project : c.projects()) PutProject(r, project, out);
   for (const RestoredProjects::Owner& owner : c.owners()) {
     if (!r.volumes.contains(owner.volume())) continue;
@@ -295,15 +304,13 @@ void RestoreProjects(Records& r, const RestoredProjects& c, Outcome& out) {
     volume.set_is_public(owner.is_public() && volume.snapshot());
     PutWithOwner(r, std::move(volume), owner.project(), out);
   }
+  return absl::OkStatus();
 }
 
 }  // namespace
 
 absl::Status Apply(Records& r, const ChangeProject& c, Outcome& out) {
-  if (c.has_restored()) {
-    RestoreProjects(r, c.restored(), out);
-    return absl::OkStatus();
-  }
+  if (c.has_restored()) return RestoreProjects(r, c.restored(), out);
   if (c.has_remove()) return DeleteProject(r, c.remove().name(), out);
   SP_RETURN_IF_ERROR(CheckNotRestoring(r));  // The metadata copy may yet replace it.
   if (c.has_create()) return CreateProject(r, c.create(), out);

@@ -10,6 +10,7 @@
 #include "lib/base/check.h"
 #include "lib/metadata/state/access/metadata_use.h"
 #include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/access/withdrawals.h"
 #include "lib/metadata/state/core/keys.h"
 #include "lib/metadata/state/core/versions.h"
 #include "lib/metadata/state/volumes/lines.h"
@@ -25,6 +26,11 @@ void Remember(Records& r, const ChangeHistory::Object& object, std::string name 
               std::string project = {}) {
   if (r.log_index == 0) return;
   r.history.Changed(object, VersionNow(r), std::move(name), std::move(project));
+}
+
+template <class Record>
+void NoteWithdrawal(Records& r, uint64_t /*key*/, const Record* before, const Record* now) {
+  if (r.log_index != 0 && Withdraws(r, before, now)) r.withdrawn_version = VersionNow(r);
 }
 
 void CountForProject(Records& r, const Volume& volume, int sign) {
@@ -67,6 +73,7 @@ void IndexService(Records& r, uint64_t id, const Record* before, const Record* n
 
 void IndexVolume(Records& r, uint64_t id, const Volume* before, const Volume* now) {
   CountChange(r, id, before, now);
+  NoteWithdrawal(r, id, before, now);
   if (before != nullptr) CountForProject(r, *before, -1);
   if (now != nullptr) CountForProject(r, *now, 1);
   // Its former project must forget it, and its new one learn of its attachments.
@@ -159,6 +166,7 @@ void IndexOperation(Records& r, uint64_t id, const OperationRecord* before,
 void IndexAttachment(Records& r, Records::Pair key, const AttachmentRecord* before,
                      const AttachmentRecord* now) {
   CountChange(r, key, before, now);
+  NoteWithdrawal(r, key.first, before, now);
   const auto [volume, client] = key;
   const Volume* attached = r.volumes.Find(volume);
   Remember(r, {Kind::kAttachment, volume, client}, "",
@@ -185,12 +193,19 @@ void IndexRequest(Records& r, uint64_t version, const RequestRecord* before,
 }
 
 void IndexProject(Records& r, uint64_t key, const Project* before, const Project* now) {
+  NoteWithdrawal(r, key, before, now);
   if (before != nullptr) r.project_names.erase(before->name());
   if (now != nullptr) r.project_names[now->name()] = key;
 }
 
+void IndexIscsi(Records& r, uint64_t key, const IscsiSettings* before, const IscsiSettings* now) {
+  CountChange(r, key, before, now);
+  NoteWithdrawal(r, key, before, now);
+}
+
 void IndexHost(Records& r, uint64_t key, const Host* before, const Host* now) {
   CountChange(r, key, before, now);
+  NoteWithdrawal(r, key, before, now);
   if (before != nullptr) r.restricted_clients.erase({before->restriction().client(), key});
   if (now == nullptr || !now->has_restriction()) return;
   r.restricted_clients.insert({now->restriction().client(), key});
@@ -223,13 +238,13 @@ Records::Records()
       drops("drop/", collections),
       formers("former/", collections),
       requests("request/", collections, std::bind_front(IndexRequest, std::ref(*this))),
-      tokens("token/", collections),
-      iscsi("iscsi/", collections,
-            std::bind_front(CountChange<uint64_t, IscsiSettings>, std::ref(*this))),
+      tokens("token/", collections, std::bind_front(NoteWithdrawal<TokenRecord>, std::ref(*this))),
+      iscsi("iscsi/", collections, std::bind_front(IndexIscsi, std::ref(*this))),
       reservations("reservations/", collections,
                    std::bind_front(CountChange<uint64_t, ScsiReservations>, std::ref(*this))),
       projects("project/", collections, std::bind_front(IndexProject, std::ref(*this))),
-      revocations("revocation/", collections),
+      revocations("revocation/", collections,
+                  std::bind_front(NoteWithdrawal<Revocation>, std::ref(*this))),
       staged("staged/", collections),
       to_repeat("repeat/", collections) {}
 
@@ -254,6 +269,7 @@ absl::Status Records::Load(const env::KeyValueStore& store) {
 }
 
 void PutCluster(Records& r, const ClusterRecord& cluster) {
+  NoteWithdrawal(r, 0, &r.cluster, &cluster);
   r.cluster = cluster;
   r.batch.Put(kClusterKey, cluster.SerializeAsString());
 }

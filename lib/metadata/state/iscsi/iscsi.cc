@@ -1,6 +1,7 @@
 #include "lib/metadata/state/iscsi/iscsi.h"
 
 #include <algorithm>
+#include <map>
 #include <optional>
 
 #include "absl/strings/escaping.h"
@@ -37,6 +38,19 @@ std::string BaseNameOf(const Records& r, const IscsiSettings& settings) {
 std::string ScsiNameOf(const Records& r, const Volume& volume) {
   return volume.scsi_name().empty() ? model::ScsiNameOf(r.cluster.uuid(), volume.id())
                                     : volume.scsi_name();
+}
+
+std::set<NamedExport> ExportsOf(const IscsiSettings& settings) {
+  std::map<uint32_t, std::string> initiators, groups;
+  for (const IscsiInitiator& one : settings.initiators()) initiators[one.id()] = one.name();
+  for (const IscsiPortalGroup& one : settings.portal_groups()) groups[one.id()] = one.name();
+  std::set<NamedExport> all;
+  for (const IscsiTarget& target : settings.targets()) {
+    for (const IscsiTarget::Export& one : target.exports()) {
+      all.insert({target.volume(), initiators[one.initiator()], groups[one.portal_group()]});
+    }
+  }
+  return all;
 }
 
 std::set<uint32_t> ControllersOf(const IscsiPortalGroup& group) {

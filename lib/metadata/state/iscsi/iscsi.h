@@ -3,6 +3,7 @@
 // Always holds: who serves a target is said by its volume's attachment for iSCSI, and nowhere else.
 #pragma once
 
+#include <compare>
 #include <cstdint>
 #include <set>
 #include <string>
@@ -18,6 +19,15 @@ IscsiSettings ShownIscsi(const Records& r);
 std::string BaseNameOf(const Records& r, const IscsiSettings& settings);
 // The one that it has, or would get.
 std::string ScsiNameOf(const Records& r, const Volume& volume);
+
+// With names, because ids are used again.
+struct NamedExport {
+  uint64_t volume = 0;
+  std::string initiator;
+  std::string portal_group;
+  auto operator<=>(const NamedExport&) const = default;
+};
+std::set<NamedExport> ExportsOf(const IscsiSettings& settings);
 
 std::set<uint32_t> ControllersOf(const IscsiPortalGroup& group);
 std::set<uint32_t> ControllersOf(const IscsiSettings& settings);

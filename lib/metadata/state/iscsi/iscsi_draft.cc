@@ -1,5 +1,6 @@
 #include "lib/metadata/state/iscsi/iscsi_draft.h"
 
+#include <algorithm>
 #include <map>
 
 #include "absl/strings/ascii.h"
@@ -72,6 +73,32 @@ absl::Status IscsiDraft::Take(const IscsiCommand& command) {
       break;
   }
   return InvalidParam("an iSCSI command is empty, or needs a newer release");
+}
+
+void IscsiDraft::NarrowTo(const IscsiSettings& newer) {
+  const auto erase_if = [](auto& list, const auto& goes) {
+    list.erase(std::remove_if(list.begin(), list.end(), goes), list.end());
+  };
+  std::map<std::string, const IscsiInitiator*> found;
+  for (const IscsiInitiator& one : newer.initiators()) found[one.name()] = &one;
+  erase_if(*settings_.mutable_initiators(),
+           [&found](const IscsiInitiator& one) { return !found.contains(one.name()); });
+  std::map<uint32_t, std::string> initiators, groups;
+  for (const IscsiPortalGroup& group : settings_.portal_groups()) groups[group.id()] = group.name();
+  for (IscsiInitiator& one : *settings_.mutable_initiators()) {
+    const IscsiInitiator& later = *found[one.name()];
+    initiators[one.id()] = one.name();
+    one.set_project(later.project());
+    if (!later.chap().username().empty()) *one.mutable_chap() = later.chap();
+    if (!later.nets().empty()) *one.mutable_nets() = later.nets();
+  }
+  const std::set<NamedExport> kept = ExportsOf(newer);
+  for (IscsiTarget& target : *settings_.mutable_targets()) {
+    erase_if(*target.mutable_exports(), [&](const IscsiTarget::Export& one) {
+      return !kept.contains(
+          {target.volume(), initiators[one.initiator()], groups[one.portal_group()]});
+    });
+  }
 }
 
 absl::StatusOr<IscsiSettings> IscsiDraft::Finish() {

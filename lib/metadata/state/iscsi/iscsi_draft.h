@@ -22,6 +22,8 @@ class IscsiDraft {
 
   // Not to be used after an error.
   absl::Status Take(const IscsiCommand& command);
+  // Withdraws the access that `newer` does not give.
+  void NarrowTo(const IscsiSettings& newer);
   // Gives targets their homes.
   absl::StatusOr<IscsiSettings> Finish();
   const std::set<uint64_t>& deleted_targets() const { return deleted_targets_; }

@@ -2,10 +2,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/core/versions.h"
 #include "lib/metadata/state/restore/jumps.h"
 #include "lib/metadata/state/restore/restoring.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
 namespace {
@@ -46,6 +48,8 @@ absl::Status Apply(Records& r, const BeginRestore& c, Outcome& out) {
   }
   cluster.clear_restore_waits_for();
   for (const auto& [id, node] : r.nodes.all()) cluster.add_restore_waits_for(node.id());
+  cluster.set_rescans(!r.cluster.restoring() && !c.has_rollback() && cluster.restoring() &&
+                      ClusterLevel(r) >= model::kWholeCopyLevel);
   if (c.has_rollback()) *cluster.mutable_rollback() = c.rollback();
   PutCluster(r, cluster);
   r.history.Begin(VersionNow(r));  // Watchers have seen changes that are undone: they list again.
@@ -54,9 +58,10 @@ absl::Status Apply(Records& r, const BeginRestore& c, Outcome& out) {
 }
 
 absl::Status Apply(Records& r, const RollbackConfirmRequest&, Outcome& out) {
-  if (!r.cluster.has_rollback()) return absl::OkStatus();
+  if (!r.cluster.has_rollback() && !r.cluster.expiry_held()) return absl::OkStatus();
   ClusterRecord cluster = r.cluster;
   cluster.clear_rollback();
+  cluster.clear_expiry_held();
   PutCluster(r, cluster);
   BumpGeneration(r, out);
   return absl::OkStatus();

@@ -65,6 +65,7 @@ void BeginRestoreOfCopy(Records& r, ClusterRecord taken, uint64_t version, Outco
   begin.set_seen_version(own_version - std::min(own_version, kIdJump));
   Apply(r, begin, out).IgnoreError();
   taken = r.cluster;
+  taken.clear_rescans();
   taken.set_version_base(std::max(taken.version_base(), own_version));  // Peers have seen that.
   PutCluster(r, taken);
   r.history.Begin(VersionNow(r));

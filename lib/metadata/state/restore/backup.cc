@@ -121,7 +121,6 @@ absl::Status Parse(std::string_view body, env::KeyValueBatch& batch, ClusterReco
   if (takes_copy && found.restoring() && found.restored_version() == 0) {
     found.set_restored_version(found.version_base() - kIdJump);
   }
-  found.clear_restores_backup_only();
   Jump(found);
   found.set_version_base(found.version_base() + applied);
   found.set_restoring(!nodes.empty() || takes_copy);
@@ -191,7 +190,7 @@ absl::Status Backup(const env::KeyValueStore& store,
   return absl::OkStatus();
 }
 
-absl::Status Restore(std::string_view backup, env::KeyValueStore& store) {
+absl::Status Restore(std::string_view backup, env::KeyValueStore& store, ContinueFrom from) {
   const absl::StatusOr<std::string_view> body = BodyOf(backup);
   if (!body.ok()) return body.status();
   if (store.Get(kClusterKey).ok()) {
@@ -201,6 +200,7 @@ absl::Status Restore(std::string_view backup, env::KeyValueStore& store) {
   env::KeyValueBatch batch;
   ClusterRecord cluster;
   SP_RETURN_IF_ERROR(Parse(*body, batch, cluster));
+  cluster.set_restores_backup_only(from == ContinueFrom::kBackup && cluster.restoring());
   batch.Put(kClusterKey, cluster.SerializeAsString());
   return store.Write(batch, true);
 }

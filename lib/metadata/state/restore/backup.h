@@ -9,6 +9,7 @@
 // known node has registered or an operator says so (R22).
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -22,10 +23,17 @@ namespace storpool::metadata {
 absl::Status Backup(const env::KeyValueStore& store,
                     const std::function<void(std::string_view piece)>& on_piece);
 
+// What a restore continues from, if the disks have a newer state than the backup.
+enum class ContinueFrom : uint8_t {
+  kNewest,
+  kBackup,  // without the access that the newer state has withdrawn
+};
+
 // Into an empty store. kInvalidArgument for what is no backup, kDataLoss for a damaged one,
 // kFailedPrecondition for one of a level that this program does not know, kAlreadyExists if the
 // store holds a cluster.
-absl::Status Restore(std::string_view backup, env::KeyValueStore& store);
+absl::Status Restore(std::string_view backup, env::KeyValueStore& store,
+                     ContinueFrom from = ContinueFrom::kNewest);
 
 // Whether several daemons shared the log of this cluster, or were going to.
 bool WasShared(std::string_view backup);

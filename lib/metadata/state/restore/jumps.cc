@@ -19,6 +19,7 @@ void Jump(ClusterRecord& cluster) {
   cluster.set_next_table(cluster.next_table() + kTableJump);
   cluster.set_next_template(cluster.next_template() + kTableJump);
   cluster.set_version_base(cluster.version_base() + kIdJump);
+  cluster.clear_rescans();
   if (cluster.min_generation() != 0) {
     cluster.set_min_generation(cluster.min_generation() + kGenerationJump);
   }

@@ -147,9 +147,15 @@ void NoLongerAwait(Records& r, uint32_t node, Outcome& out) {
   cluster.clear_restored_version();
   cluster.clear_restores_backup_only();
   cluster.clear_missing_from_copy();
+  // Even the newest copy may lack the last extension of a snapshot's life.
+  if (ClusterLevel(r) >= model::kWholeCopyLevel && !cluster.rescans() && !r.expiring.empty()) {
+    cluster.set_expiry_held(true);
+  }
+  cluster.clear_rescans();
   PutCluster(r, cluster);
   r.staged.Clear();
   r.to_repeat.Clear();
+  r.withdrawn_version = 0;  // What the restore has taken over came from the copies.
   if (takes_found) EraseUnusedTables(r, out);
   OpenSealed(r, out);
   for (const auto& [id, client] : r.clients.all()) TouchAttachments(r, id, out);
