@@ -1,7 +1,9 @@
-// metadata forgotten, adopt, confirmRollback, rescan: after a rollback or restore of metadata.
+// metadata forgotten, adopt, confirmRollback, keep, rescan: after a rollback or restore.
 #include "absl/strings/str_cat.h"
 #include "cli/commands/commands.h"
+#include "cli/commands/keys.h"
 #include "cli/words/values.h"
+#include "lib/server/process/program.h"
 
 namespace storpool::cli {
 namespace {
@@ -45,6 +47,21 @@ absl::StatusOr<Output> ConfirmRollback(Session& session, const Arguments&) {
   return ChangeOutput(session.admin.Call(RollbackConfirmRequest()));
 }
 
+// Both sides answer as this cluster, so only the named address is asked.
+absl::StatusOr<Output> KeepSide(Session& session, const Arguments& arguments) {
+  Options options = session.options;
+  options.metadata = server::SplitAddresses(arguments.Text("ADDRESS"));
+  if (options.metadata.size() != 1) return UsageError("name one metadata daemon, as HOST:PORT");
+  options.names_metadata = true;
+  if (!session.options.names_metadata && session.world.Setting("STORPOOL_TOKEN").empty()) {
+    const auto cluster = ClusterFileOf(session.options, session.world);
+    if (cluster.ok()) options.cluster = cluster->path;
+  }
+  RollbackConfirmRequest request;
+  request.set_keep_this_side(true);
+  return ChangeOutput(AdminOf(options, session.world).Call(request));
+}
+
 absl::StatusOr<Output> RescanDisks(Session& session, const Arguments&) {
   return ChangeOutput(session.admin.Call(MetadataRescanRequest()));
 }
@@ -80,6 +97,22 @@ std::vector<Command> RollbackCommands() {
            "Check snapshot list first: expiry dates that were extended after the older state "
            "have their old values again, and overdue snapshots are deleted.",
        .run = ConfirmRollback},
+      {.pattern = "metadata keep ADDRESS",
+       .summary = "Choose which of two metadata services continues",
+       .values = {{.word = "ADDRESS",
+                   .value = "HOST:PORT",
+                   .help = "A daemon of the side to keep; see explain."}},
+       .parameters = {{.word = "force",
+                       .value = "yes",
+                       .kind = Kind::kFlag,
+                       .help = "Accept that volumes lose what was written on the other side.",
+                       .required = true,
+                       .choices = {"yes"}}},
+       .details = "For when metadata from before a restore has come back, or metadata was restored "
+                  "twice. The other side stops, its hosts join this one, and their copies are kept "
+                  "aside. All sessions restart, unless the other side is the former one.",
+       .example = "metadata keep 10.0.0.2:7480 force yes",
+       .run = KeepSide},
       {.pattern = "metadata rescan",
        .summary = "Search the disks for volumes that a restore did not find",
        .parameters = {{.word = "force",

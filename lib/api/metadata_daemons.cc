@@ -44,6 +44,8 @@ MetadataStatusAnswer Admin::StatusOfMetadata() const {
     daemon.set_witness(metadata::IsWitness(state().records(), daemon.host()));
   }
   *answer.mutable_runner() = self_.runner;
+  if (state().cluster().has_history()) *answer.mutable_history() = state().cluster().history();
+  *answer.mutable_other_sides() = leader_.history_guard().others();
   health::NoteStall(answer);
   return answer;
 }

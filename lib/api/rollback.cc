@@ -27,6 +27,16 @@ void Admin::Call(const ForgottenAdoptRequest& request, Done<ChangeAnswer> done) 
 }
 
 void Admin::Call(const RollbackConfirmRequest& request, Done<ChangeAnswer> done) {
+  if (request.keep_this_side()) {
+    return leader_.history_guard().Keep(
+        [this,
+         done = std::move(done)](const absl::StatusOr<metadata::CommandResult>& kept) mutable {
+          if (!kept.ok()) return done(kept.status());
+          ChangeAnswer answer;
+          answer.set_generation(generation());
+          done(std::move(answer));
+        });
+  }
   const bool was_unverified = leader_.restored_security().is_unverified();
   leader_.restored_security().Confirm();
   if (was_unverified && !state().cluster().has_rollback() && !state().cluster().expiry_held()) {

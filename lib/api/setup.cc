@@ -173,7 +173,9 @@ void Admin::Call(const StandbyStatusRequest& request, Done<StandbyStatusAnswer> 
   const MetadataStatusAnswer status = StatusOfMetadata();
   StandbyStatusAnswer answer;
   answer.set_placing(metadata::NextPolicyStep(state().records()).has_value());
-  if (!status.etcd_is_own()) return done(std::move(answer));
+  if (!status.etcd_is_own() || leader_.history_guard().given_up_for()) {
+    return done(std::move(answer));
+  }
   const auto [candidates, preferred] = health::MetadataCandidates({leader_, status});
   const auto learns = [](const auto& member) { return member.learner(); };
   const bool is_joining =

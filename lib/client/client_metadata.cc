@@ -122,6 +122,9 @@ void Client::OnRefused(const Refused& message) {
           "leased client ids need feature level 4; upgrade the cluster, or configure a client id";
     }
     lease_over_ = true;  // The id may have another holder: nothing more is sent under it.
+  }
+  // Nodes would go on serving the sessions of a metadata that was given up (6.18).
+  if ((message.final() && options_.leased) || message.side().stopped()) {
     EndAll(absl::AbortedError(reason));
     for (auto& [id, fill] : fills_in_order_) {
       EndFill(fill, absl::AbortedError(reason));

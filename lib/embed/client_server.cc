@@ -98,7 +98,7 @@ class ClientServer::Impl {
 
   absl::StatusOr<std::unique_ptr<rpc::ControlLink>> MakeLink() {
     const absl::StatusOr<rpc::LinkOptions> link =
-        server::LinkOptionsOf(options_, credentials_.keyring);
+        server::LinkOptionsOf(options_, server::kHistoryOfClients, credentials_.keyring);
     if (!link.ok()) return link.status();
     return std::make_unique<rpc::ControlLink>(first().thread.reactor(), *options_.log,
                                               options_.metadata, credentials_.key, *link);

@@ -100,6 +100,7 @@ class MetadataServer::Impl {
 
   // The log ends for a removed daemon. That is no failure if its whole host is leaving.
   void OnHalt(const absl::Status& why) {
+    if (absl::IsAborted(why) && daemon_) return daemon_->OnDiverged(std::string(why.message()));
     const bool leaves = absl::IsFailedPrecondition(why) && daemon_ && daemon_->IsHostLeaving();
     if (!leaves || !options_.on_stop) return OnFailure(why);
     options_.on_stop(std::string(why.message()));
@@ -111,6 +112,11 @@ class MetadataServer::Impl {
     const absl::Status current = keys_->CheckNotRetired(daemon_->state().cluster());
     if (!current.ok()) return OnFailure(current);
     if (keys_->Follow(daemon_->state().records())) listeners_->CloseConnections();
+    const metadata::Leader* leader = daemon_->leader();
+    const bool is_given_up = leader != nullptr && leader->history_guard().given_up_for();
+    if (std::exchange(is_given_up_, is_given_up) != is_given_up && floating_ != nullptr) {
+      is_given_up || leader == nullptr ? floating_->GiveUp() : floating_->Take();
+    }
     daemon_->Tick();
     tick_->StartIn(kTickEvery);
   }
@@ -134,6 +140,7 @@ class MetadataServer::Impl {
     SP_RETURN_IF_ERROR(Identify(settings.self));
     settings.self.group = log_->group();
     settings.self.entropy = &entropy_;
+    settings.leader.random = [this] { return entropy_.Next(); };
     join_support_ = server::MakeJoinSupport(options_.folder, keys_->keyring(), reactor);
     settings.self.join_support = join_support_.get();
     settings.self.keys = [this] { return keys_->keyring()->keys(); };
@@ -232,6 +239,7 @@ class MetadataServer::Impl {
   std::unique_ptr<MetadataListeners> listeners_;
   std::optional<env::Timer> tick_;
   int ticks_since_order_ = 0;
+  bool is_given_up_ = false;  // then the floating address belongs to its successor
 };
 
 MetadataServer::MetadataServer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}

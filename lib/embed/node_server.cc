@@ -143,7 +143,8 @@ class NodeServer::Impl {
     if (!key.ok()) return key.status();
     const absl::StatusOr<env::IoWish> io = env::ParseIoWish(options_.io);
     if (!io.ok()) return io.status();
-    const absl::StatusOr<rpc::LinkOptions> link = server::LinkOptionsOf(options_, keyring_);
+    const absl::StatusOr<rpc::LinkOptions> link =
+        server::LinkOptionsOf(options_, server::HistoryOfNode(options_.id.value()), keyring_);
     if (!link.ok()) return link.status();
     const node::NodeOptions common = CommonOptions();
     first().thread.Run([&] {

@@ -1,4 +1,4 @@
-// Findings about the metadata log: stalls, missing votes, and space.
+// Findings about the metadata log: stalls, missing votes, divergence, and space.
 
 #include <algorithm>
 
@@ -50,6 +50,23 @@ void AddMissingVotes(const MetadataStatusAnswer& status, Findings& findings) {
   draft.Because(absl::StrJoin(causes, "; "));
 }
 
+void AddDiverged(const MetadataStatusAnswer& status, Findings& findings) {
+  for (const MetadataStatusAnswer::Daemon& daemon : status.daemons()) {
+    if (daemon.diverged().empty() || !daemon.runs()) continue;
+    const std::string subject = "metadata daemon " + daemon.address();
+    FindingDraft draft = findings.Add(
+        Finding::CRITICAL, "metadata-diverged", subject,
+        absl::StrCat("the metadata daemon at ", daemon.address(),
+                     " knows changes that the others lack, and cannot lead: volumes may have "
+                     "served old data"));
+    draft.Because(absl::StrCat(daemon.diverged(), "; ", kWhyLogsDiverge))
+        .Until("it has joined again, or the cluster continues from it");
+    for (const auto& remedy : RemediesForDivergence(daemon.address(), "", subject)) {
+      draft.Remedy(remedy);
+    }
+  }
+}
+
 void AddLogSpace(const MetadataStatusAnswer& status, Findings& findings) {
   bool is_leader_full = false;
   for (const MetadataStatusAnswer::Daemon& daemon : status.daemons()) {
@@ -80,6 +97,7 @@ void AddLogSpace(const MetadataStatusAnswer& status, Findings& findings) {
 Findings OfMetadataLog(const MetadataStatusAnswer& status) {
   Findings findings;
   status.stands_still() ? AddLogStall(status, findings) : AddMissingVotes(status, findings);
+  AddDiverged(status, findings);
   AddLogSpace(status, findings);
   return findings;
 }

@@ -18,6 +18,18 @@ constexpr uint64_t kStalledAfterMs = 10'000;
 constexpr uint64_t kLowSpaceBytes = 1 << 30;
 constexpr uint64_t kReservedSpaceBytes = 256 << 20;  // a new log file each for RocksDB and etcd
 
+absl::Status WithRemedyList(absl::StatusCode code, std::string text, const Runner& runner,
+                            std::vector<Finding::Remedy> list) {
+  remedy::Remedies remedies;
+  for (Finding::Remedy& remedy : list) {
+    remedy = remedy::RenderedFor(runner, remedy);
+    absl::StrAppend(&text, "\n  - ", remedy::Format(remedy, "      "));
+    remedy.clear_commands();  // The message has them.
+    *remedies.Add() = remedy;
+  }
+  return remedy::WithRemedies(absl::Status(code, text), remedies);
+}
+
 }  // namespace
 
 bool Votes(const Member& member) {
@@ -80,14 +92,31 @@ absl::Status ExplainStall(absl::StatusCode code, const std::string& lead,
   NoteStall(status);
   std::string text = lead + status.outlook();
   if (!status.log_error().empty()) absl::StrAppend(&text, " (", status.log_error(), ")");
-  remedy::Remedies remedies;
-  for (Finding::Remedy& remedy : RemediesForStall(status, "")) {
-    remedy = remedy::RenderedFor(status.runner(), remedy);
-    absl::StrAppend(&text, "\n  - ", remedy::Format(remedy, "      "));
-    remedy.clear_commands();  // The message has them.
-    *remedies.Add() = remedy;
-  }
-  return remedy::WithRemedies(absl::Status(code, text), remedies);
+  return WithRemedyList(code, text, status.runner(), RemediesForStall(status, ""));
+}
+
+std::vector<Finding::Remedy> RemediesForDivergence(const std::string& address,
+                                                   const std::string& folder,
+                                                   const std::string& machine) {
+  const std::string path = folder.empty() ? "FOLDER" : folder;
+  return {remedy::Make("if the other daemons serve, give up what only this one knows, and let it "
+                       "join again with an empty directory (by itself, or with 'metadata add' on a "
+                       "host that was set up by hand)",
+                       {{"storpoolctl metadata remove $0 force", address},
+                        {Do::STOP, {remedy::kMetadata}},
+                        {"mv -T $0 $0.old", path},
+                        {Do::START, {remedy::kMetadata}}},
+                       machine),
+          remedy::Make("or stop all other metadata daemons, and continue from this one alone",
+                       WhileStopped(RestoreSteps(path)), machine)};
+}
+
+absl::Status ExplainDivergence(const std::string& address, const std::string& why,
+                               const MetadataStatusAnswer& status) {
+  return WithRemedyList(absl::StatusCode::kUnavailable,
+                        absl::StrCat("the metadata daemon at ", address,
+                                     " takes no part any more: ", why, "; ", kWhyLogsDiverge),
+                        status.runner(), RemediesForDivergence(address, status.folder(), ""));
 }
 
 // The shares keep a small file system from counting as full while it is mostly empty.

@@ -51,4 +51,15 @@ void AddWarning(const MetadataWarning& warning, MetadataStatusAnswer& status);
 // The only daemon has been restored into `folder`, in place of several.
 void AddShareWarning(const std::string& folder, MetadataStatusAnswer& status);
 
+// For the daemon at `address`, whose log is not the one in etcd. `folder` is empty if unknown.
+inline constexpr char kWhyLogsDiverge[] =
+    "a witness, a metadata host or etcd was started from an image, and the cluster has lost "
+    "changes";
+std::vector<Finding::Remedy> RemediesForDivergence(const std::string& address,
+                                                   const std::string& folder,
+                                                   const std::string& machine);
+// `status` is that daemon's own.
+absl::Status ExplainDivergence(const std::string& address, const std::string& why,
+                               const MetadataStatusAnswer& status);
+
 }  // namespace storpool::health

@@ -11,6 +11,7 @@
 #include "lib/model/cluster_level.h"
 #include "lib/node/chain_table.h"
 #include "lib/node/changed_blocks.h"
+#include "lib/node/disk_history.h"
 #include "lib/node/disk_host.h"
 #include "lib/node/drive_changes.h"
 #include "lib/node/drives.h"
@@ -154,6 +155,9 @@ void MetadataSession::Register() {
   r.set_takes_drive_orders(true);
   r.set_seen_term(term_);
   r.set_seen_version(std::max(seen_version_, StoredMetadataVersion(chains_)));
+  if (const MetadataHistory history = HistoryOnDisks(chains_); history.id() != 0) {
+    *r.mutable_history() = history;
+  }
   NodeHere& node = *r.mutable_node();
   node.set_id(services_.self.value());
   node.set_name(identity_.name);
@@ -214,6 +218,8 @@ void MetadataSession::OnLinkMessage(const FromMetadata& message) {
     OnRegistered(message.registered());
   } else if (!reports_.registered()) {
     return;  // of a leader that this node does not follow
+  } else if (message.has_side()) {
+    KeepHistoryOnDisks(chains_, message.side().history());
   } else if (message.has_names()) {
     OnNames(message.names());
   } else if (message.has_opened()) {
@@ -268,6 +274,7 @@ void MetadataSession::OnRegistered(const Registered& registered) {
     return register_again_.StartIn(kRegisterAgain);
   }
   term_ = registered.term();
+  KeepHistoryOnDisks(chains_, registered.side().history());
   reports_.set_registered(true);
   refusal_.clear();
   services_.LogOnce(env::LogLevel::kInfo, absl::StrCat("registered with metadata of cluster ",

@@ -5,6 +5,8 @@
 #include <string>
 #include <utility>
 
+#include "lib/control/history.h"
+
 namespace storpool::node {
 namespace {
 
@@ -81,6 +83,7 @@ void ReportMerger::SendRegister() {
     all.set_seen_term(std::max(all.seen_term(), part.seen_term()));
     all.set_seen_version(std::max(all.seen_version(), part.seen_version()));
     all.mutable_copies()->MergeFrom(part.copies());
+    if (part.has_history()) control::TakeLater(*all.mutable_history(), part.history());
     for (const storpool::DiskHere& disk : part.node().disks()) {
       (*all.mutable_node()->add_disks() = disk).set_reactor(static_cast<uint32_t>(i));
       registered_[disk.id()] = i;

@@ -24,6 +24,8 @@ namespace {
 constexpr Duration kPauseAfterRefusal = Duration::Seconds(1);
 constexpr Duration kSilence = Duration::Seconds(1);
 constexpr int kSilencesMax = 2;
+// Between two visits, and the time that the connection of one may take.
+constexpr Duration kVisitPause = Duration::Seconds(2);
 
 std::optional<uint64_t> TermOf(const FromMetadata& message) {
   if (message.has_registered()) return message.registered().term();
@@ -157,6 +159,39 @@ class ControlLink::Call final : public grpc::ClientBidiReactor<ToMetadata, FromM
   bool done_ = false;
 };
 
+// A second link, which goes round other addresses, and tells whoever leads there what this host
+// follows. Nobody is expected there, so its failures are not logged.
+class ControlLink::Visitor final : private control::MetadataLink::Handler, private env::LogSink {
+ public:
+  Visitor(ControlLink& owner, const std::vector<std::string>& addresses)
+      : owner_(owner), link_(owner.reactor_, *this, addresses, owner.key_) {
+    link_.is_visitor_ = true;
+    link_.Start(this);
+  }
+  void SetAddresses(std::vector<std::string> addresses) {
+    link_.search_.SetAddresses(std::move(addresses));
+  }
+
+ private:
+  void OnLinkUp() override {
+    link_.Send(owner_.history_.Visit());
+    link_.silences_ = 0;  // A released leader does not answer.
+    link_.silence_.StartIn(kSilence);
+  }
+  void OnLinkMessage(const FromMetadata& message) override {
+    if (!message.has_side()) return;
+    const auto report = owner_.history_.OnVisited(link_.next_.address, message.side());
+    if (report) owner_.Send(*report);
+    link_.Leave("it has answered");
+  }
+  void OnLinkDown(const absl::Status&) override {}
+  bool Enabled(env::LogLevel) const override { return false; }
+  void Log(env::LogLevel, std::string_view, std::string_view) override {}
+
+  ControlLink& owner_;
+  ControlLink link_;
+};
+
 ControlLink::ControlLink(env::Reactor& reactor, env::LogSink& log,
                          std::vector<std::string> addresses, Key key, LinkOptions options)
     : reactor_(reactor),
@@ -198,6 +233,8 @@ void ControlLink::Send(const ToMetadata& message) {
   who.set_takes_addresses(true);
   who.set_takes_stop_order(options_.on_stop != nullptr);
   who.set_takes_security_orders(options_.on_security_order != nullptr);
+  history_.Complete(who);
+  may_visit_ = !who.client().leased();                   // Those are many, and short-lived.
   if (who.client().leased()) return call_->Send(hello);  // It has no id to keep over a restart.
   if (!host_slot_) {
     host_slot_.emplace(absl::StrCat(who.cluster(), "/", who.node().id(), "/", who.client().id()));
@@ -206,8 +243,17 @@ void ControlLink::Send(const ToMetadata& message) {
   call_->Send(hello);
 }
 
+void ControlLink::SendVisitor() {
+  if (!may_visit_) return;
+  std::vector<std::string> addresses = history_.AddressesToVisit(configured_);
+  if (addresses.empty()) return visitor_.reset();
+  if (visitor_ != nullptr) return visitor_->SetAddresses(std::move(addresses));
+  visitor_ = std::make_unique<Visitor>(*this, addresses);
+}
+
 void ControlLink::SearchOn() {
   next_ = search_.Next(reactor_.Now());
+  if (is_visitor_) next_.pause = next_.connect_limit = kVisitPause;
   const bool rests = std::exchange(was_refused_, false);
   retry_.StartIn(rests ? std::max(next_.pause, kPauseAfterRefusal) : next_.pause);
 }
@@ -260,6 +306,14 @@ void ControlLink::OnMessage(uint64_t call, const FromMetadata& message) {
     search_.OnNamed(message.not_leader().leader_address());
     return Leave("it does not lead");
   }
+  if (is_visitor_) return handler_->OnLinkMessage(message);
+  if (!history_.OnMessage(next_.address, message)) {
+    Warn(absl::StrCat("the metadata at ", next_.address,
+                      " was given up by a restore, and still runs: stop it"));
+    was_refused_ = true;
+    return Leave("it was given up");
+  }
+  if (message.has_side()) SendVisitor();
   if (const auto term = TermOf(message); term.has_value() && !search_.OnTerm(*term)) {
     log_.Log(env::LogLevel::kWarning, "metadata link",
              absl::StrCat("a former leader of metadata answered at ", next_.address));
@@ -269,7 +323,7 @@ void ControlLink::OnMessage(uint64_t call, const FromMetadata& message) {
     was_taken_in_ = true;
     if (verdict_ != nullptr) Warn(verdict_->Get().fault);
   }
-  leads_ = true;
+  leads_ = leads_ || !message.refused().has_side();  // else the search goes on
   was_refused_ = message.has_refused();
   if (message.has_alive() || silence_.active()) {
     silences_ = 0;
@@ -288,6 +342,8 @@ void ControlLink::OnAddresses(const MetadataAddresses& message) {
       {next_.address}, {message.addresses().begin(), message.addresses().end()});
   search_.SetAddresses(control::MergeAddresses(learned, configured_));
   if (options_.on_learned) options_.on_learned(learned);
+  history_.OnAddresses(learned);
+  SendVisitor();
 }
 
 void ControlLink::OnStop(const StopOrder& order) {

@@ -4,6 +4,8 @@
 //
 // A wrong certificate is a refusal for good only while nobody has taken this process in: one that
 // is at work goes on, and searches on.
+//
+// After a restore it also keeps visiting the addresses at which metadata has been (design 6.18).
 #pragma once
 
 #include <cstdint>
@@ -14,6 +16,7 @@
 #include <string_view>
 #include <vector>
 
+#include "lib/control/followed_history.h"
 #include "lib/control/leader_search.h"
 #include "lib/control/link.h"
 #include "lib/env/log_sink.h"
@@ -34,6 +37,8 @@ struct LinkOptions {
   // Both or neither. The report goes with each heartbeat.
   std::function<void(const SecurityOrder& order)> on_security_order = nullptr;
   std::function<SecurityReport()> security_report = nullptr;
+  model::HistoryNote history = {};  // from an earlier `on_history`
+  control::FollowedHistory::OnNote on_history = nullptr;
 };
 
 class ControlLink final : public control::MetadataLink {
@@ -49,6 +54,8 @@ class ControlLink final : public control::MetadataLink {
 
  private:
   class Call;
+  class Visitor;
+  void SendVisitor();
   void Connect(bool in_clear);
   void Warn(const std::string& text);
   void OnCertificateRefused(const std::string& fault);
@@ -68,6 +75,10 @@ class ControlLink final : public control::MetadataLink {
   const std::vector<std::string> configured_;
   control::LeaderSearch search_;
   control::LeaderSearch::Try next_;
+  control::FollowedHistory history_{options_.history, options_.on_history};
+  std::unique_ptr<Visitor> visitor_;
+  bool may_visit_ = false;
+  bool is_visitor_ = false;  // this is the link of another one's Visitor
   Handler* handler_ = nullptr;
   std::optional<env::HostSlot> host_slot_;  // from the first Register on
   env::Timer retry_;

@@ -33,6 +33,7 @@ constexpr std::pair<std::string_view, NeededLevel> kNewerFields[] = {
     {"storpool.VolumeUpdateRequest.discard_writes", {5, "discardWrites"}},
     {"storpool.ClusterSettings.shared_metadata_budget_bytes", {6, "sharedMetadataBudget"}},
     {"storpool.ProjectSettings.metadata_budget_bytes", {6, "metadataBudget"}},
+    {"storpool.RollbackConfirmRequest.keep_this_side", {6, "metadata keep"}},
 };
 
 }  // namespace

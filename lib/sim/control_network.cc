@@ -6,12 +6,15 @@
 
 #include "absl/functional/any_invocable.h"
 #include "lib/base/check.h"
+#include "lib/control/followed_history.h"
 
 namespace storpool::sim {
 namespace {
 
 constexpr Duration kConnectAgain = Duration::Millis(50);
 constexpr Duration kSilence = Duration::Seconds(2);  // then another daemon may lead
+constexpr Duration kVisitEvery = Duration::Seconds(2);
+constexpr Duration kPauseAfterRefusal = Duration::Seconds(1);
 
 }  // namespace
 
@@ -90,7 +93,10 @@ class ControlNetwork::Link final : public control::MetadataLink {
         host_(std::move(host)),
         to_link_(std::make_unique<Pipe>(reactor, network.delay_)),
         retry_(reactor, [this] { Connect(); }),
-        silence_(reactor, [this] { Leave(); }) {
+        silence_(reactor, [this] { Leave(); }),
+        visit_(reactor, [this] { Visit(); }),
+        history_(network.notes_[host_],
+                 [this](const model::HistoryNote& note) { network_.notes_[host_] = note; }) {
     network_.links_[id_] = this;
   }
   ~Link() override {
@@ -108,6 +114,7 @@ class ControlNetwork::Link final : public control::MetadataLink {
     ToMetadata hello = message;
     hello.mutable_register_()->set_knows_alive(has_others());
     if (network_.reports_hosts_) hello.mutable_register_()->set_host(host_);
+    history_.Complete(*hello.mutable_register_());
     peer_->OnMessage(hello.SerializeAsString());
   }
 
@@ -123,12 +130,32 @@ class ControlNetwork::Link final : public control::MetadataLink {
 
   bool has_others() const { return network_.metadata_hosts_.size() > 1; }
 
+  // By a second link, which lives until the next visit.
+  void Visit() {
+    visit_.StartIn(kVisitEvery);
+    const std::vector<std::string> hosts = history_.AddressesToVisit(network_.metadata_hosts_);
+    visitor_.reset();
+    if (hosts.empty()) return;
+    const auto place = network_.metadata_.find(hosts[visits_++ % hosts.size()]);
+    if (place == network_.metadata_.end() || network_.IsCut(host_, place->first)) return;
+    visitor_ = std::make_unique<Link>(network_, network_.next_link_++, reactor_, host_);
+    visitor_->owner_ = this;
+    visitor_->at_ = place->first;
+    visitor_->peer_ = new PeerEnd(network_, *visitor_, place->first, place->second);
+    visitor_->peer_->OnMessage(history_.Visit().SerializeAsString());
+  }
+  void OnVisited(const std::string& host, const FromMetadata& message) {
+    if (!message.has_side()) return;
+    if (const auto report = history_.OnVisited(host, message.side())) Send(*report);
+  }
+
   void Connect() {
     const std::string& host = network_.metadata_hosts_[next_++ % network_.metadata_hosts_.size()];
     const auto place = network_.metadata_.find(host);
     if (place == network_.metadata_.end() || network_.IsCut(host_, host)) {
       return retry_.StartIn(kConnectAgain);
     }
+    at_ = host;
     peer_ = new PeerEnd(network_, *this, host, place->second);
     to_link_->Push([this] {
       up_ = true;
@@ -141,10 +168,17 @@ class ControlNetwork::Link final : public control::MetadataLink {
     SP_CHECK(message.ParseFromString(bytes));
     network_.world_.trace().Add(bytes);
     ++network_.messages_;
+    if (owner_ != nullptr) return owner_->OnVisited(at_, message);
     if (!up_) return;
     const uint64_t term =
         message.has_registered() ? message.registered().term() : message.alive().term();
     if (message.has_not_leader() || (term != 0 && term < highest_term_)) return Leave();
+    was_refused_ = message.refused().has_side();
+    if (!history_.OnMessage(at_, message)) return Leave();
+    if (message.has_registered()) history_.OnAddresses({at_});
+    if (!visit_.active() && (message.has_side() || message.registered().has_side())) {
+      visit_.StartIn(kVisitEvery);
+    }
     highest_term_ = std::max(highest_term_, term);
     if (has_others()) silence_.StartIn(kSilence);
     if (!message.has_alive()) handler_->OnLinkMessage(message);
@@ -156,9 +190,10 @@ class ControlNetwork::Link final : public control::MetadataLink {
     Down();
   }
   void Down() {
+    if (owner_ != nullptr) return;
     silence_.Stop();
     const bool was_up = std::exchange(up_, false);
-    retry_.StartIn(kConnectAgain);
+    retry_.StartIn(std::exchange(was_refused_, false) ? kPauseAfterRefusal : kConnectAgain);
     if (was_up) handler_->OnLinkDown(absl::UnavailableError("metadata is gone"));
   }
 
@@ -169,6 +204,13 @@ class ControlNetwork::Link final : public control::MetadataLink {
   std::unique_ptr<Pipe> to_link_;
   env::Timer retry_;
   env::Timer silence_;
+  env::Timer visit_;
+  control::FollowedHistory history_;
+  std::unique_ptr<Link> visitor_;
+  Link* owner_ = nullptr;  // of a visitor
+  size_t visits_ = 0;
+  std::string at_;  // the metadata host of the last connection
+  bool was_refused_ = false;
   size_t next_ = 0;  // of metadata's hosts
   uint64_t highest_term_ = 0;
   Handler* handler_ = nullptr;

@@ -15,6 +15,7 @@
 
 #include "lib/control/link.h"
 #include "lib/env/reactor.h"
+#include "lib/model/history_note.h"
 #include "lib/sim/world.h"
 
 namespace storpool::sim {
@@ -34,6 +35,11 @@ class ControlNetwork {
   // The daemons of metadata, if there are several: links try them in turn, and find the one that
   // leads. Before there is any link.
   void set_metadata_hosts(std::vector<std::string> hosts) { metadata_hosts_ = std::move(hosts); }
+
+  // Links also try this host from now on.
+  void AddMetadataHost(const std::string& host) { metadata_hosts_.push_back(host); }
+  // As with a new operating system.
+  void ForgetHistory(const std::string& host) { notes_.erase(host); }
 
   // From now on, nodes and clients register with the names of their hosts.
   void ReportHosts() { reports_hosts_ = true; }
@@ -100,6 +106,7 @@ class ControlNetwork {
   std::vector<std::string> metadata_hosts_ = {kMetadata};
   std::map<std::string, Place> metadata_;  // by host, those that run
   std::set<std::string> cut_;
+  std::map<std::string, model::HistoryNote> notes_;  // by host
   std::set<std::pair<std::string, std::string>> cut_pairs_;
   std::map<std::pair<std::string, std::string>, Duration> lateness_;
   Instant late_until_;

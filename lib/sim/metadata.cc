@@ -31,6 +31,19 @@ uint64_t TermOf(const StoreService& store) {
   return term.number();
 }
 
+std::string BackupOf(const env::KeyValueStore& store) {
+  std::string backup;
+  SP_CHECK(metadata::Backup(store, [&backup](std::string_view piece) { backup += piece; }).ok());
+  return backup;
+}
+
+env::MemoryKeyValueStore RestoredFrom(const std::string& backup, bool backup_only = false) {
+  env::MemoryKeyValueStore state;
+  const auto from = backup_only ? metadata::ContinueFrom::kBackup : metadata::ContinueFrom::kNewest;
+  SP_CHECK(metadata::Restore(backup, state, from).ok());
+  return state;
+}
+
 }  // namespace
 
 // What a daemon asks of the one that leads: nothing but its state.
@@ -83,6 +96,7 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
     if (const SimKeyring* keyring = site.KeyringOf(ControlNetwork::kMetadata)) {
       settings.leader.keys = settings.self.keys = [keyring] { return keyring->keys(); };
     }
+    settings.leader.random = [&site] { return site.world.random().Next(); };
     settings.elsewhere = [this](const std::string&) {
       if (life_->daemon != nullptr && metadata_.Leading() == this) ++metadata_.other_lives_;
       return std::make_unique<AtLeader>(metadata_);
@@ -127,6 +141,21 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
     state_ = state;
     own_log_ = {};
     term_ = 0;
+  }
+
+  void CopyDirectory(const Daemon& from) {
+    std::tie(state_, own_log_, term_) = std::tie(from.state_, from.own_log_, from.term_);
+  }
+
+  // Of all that its log has. It does not run.
+  std::string BackUpDirectory() {
+    Life life(metadata_.site_, host_);
+    env::MemoryLog log(*life.reactor, &own_log_);
+    metadata::Replica replica(state_, log, life.sink);
+    SP_CHECK(replica.Start([] {}).ok());
+    life.reactor->RunUntilIdle();
+    replica.WriteApplied();
+    return BackupOf(state_);
   }
 
   void StandStill(bool still) {
@@ -239,6 +268,7 @@ SimMetadata::SimMetadata(Site& site, int daemons) : site_(site) {
 }
 
 SimMetadata::~SimMetadata() {
+  StopFormer();
   StopClone();
   CrashAll(false);
 }
@@ -327,27 +357,47 @@ void SimMetadata::RollBackAll() {
   if (store_) store_->Restore(store_image_);
 }
 
+void SimMetadata::GiveUp(const std::string& backup) {
+  SP_CHECK(!store_.has_value());
+  Daemon& daemon = *daemons_.front();
+  daemon.Crash(/*power_lost=*/true);
+  StopFormer();
+  if (former_ == nullptr) {
+    former_ = std::make_unique<Daemon>(*this, kFormer);
+    site_.control.AddMetadataHost(kFormer);
+  }
+  former_->CopyDirectory(daemon);
+  daemon.BeginAnew(RestoredFrom(backup.empty() ? daemon.BackUpDirectory() : backup));
+}
+
+void SimMetadata::StartFormer() {
+  if (!former_->running()) former_->Start();
+}
+
+void SimMetadata::StopFormer() {
+  if (former_ != nullptr) former_->Crash(/*power_lost=*/true);
+}
+
+void SimMetadata::RestoreFormer() {
+  StopFormer();
+  former_->BeginAnew(RestoredFrom(former_->BackUpDirectory()));
+}
+
+void SimMetadata::SwapWithFormer() { std::swap(former_, daemons_.front()); }
+
+metadata::Leader& SimMetadata::former() { return *former_->daemon().leader(); }
+
 void SimMetadata::RollBackOne() { Choose().RollBack(); }
 
 std::string SimMetadata::Backup() const {
   const auto newest = std::ranges::max_element(daemons_, {}, [](const auto& daemon) {
     return daemon->state().Get(metadata::kAppliedKey).value_or("");
   });
-  std::string backup;
-  const auto append = [&backup](std::string_view piece) { backup += piece; };
-  SP_CHECK(metadata::Backup((*newest)->state(), append).ok());
-  return backup;
+  return BackupOf((*newest)->state());
 }
 
 void SimMetadata::Restore(const std::string& backup, bool backup_only) {
-  env::MemoryKeyValueStore state;
-  SP_CHECK(metadata::Restore(backup, state).ok());
-  metadata::ClusterRecord cluster;
-  SP_CHECK(cluster.ParseFromString(state.Get(metadata::kClusterKey).value_or("")));
-  cluster.set_restores_backup_only(backup_only);
-  env::KeyValueBatch batch;
-  batch.Put(metadata::kClusterKey, cluster.SerializeAsString());
-  SP_CHECK(state.Write(batch, /*sync=*/true).ok());
+  const env::MemoryKeyValueStore state = RestoredFrom(backup, backup_only);
   for (const auto& daemon : daemons_) {
     other_lives_ += daemon->term();
     daemon->BeginAnew(state);

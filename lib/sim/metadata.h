@@ -60,6 +60,18 @@ class SimMetadata {
   using OnWrite = std::function<void(const env::KeyValueStore& store, const env::KeyValueBatch&)>;
   void set_on_write(OnWrite on_write) { on_write_ = std::move(on_write); }
 
+  // Of a single daemon: it stops, and its directory moves to the host kFormer, whose address all
+  // know. A restore of `backup`, or else of that directory, takes its place, and does not run yet.
+  static constexpr char kFormer[] = "metadata-former";
+  void GiveUp(const std::string& backup = "");
+  void StartFormer();
+  void StopFormer();
+  // The directory at kFormer is restored too.
+  void RestoreFormer();
+  // The two exchange their roles here, but not their hosts: the others below mean the former.
+  void SwapWithFormer();
+  metadata::Leader& former();  // while it runs
+
   // A daemon leads. Only then may the others below be asked.
   bool running() const;
   // It leads, and has applied all of its log: what its state says is so.
@@ -97,6 +109,7 @@ class SimMetadata {
   OnWrite on_write_;
   std::vector<std::unique_ptr<Daemon>> daemons_;
   std::unique_ptr<Daemon> clone_;
+  std::unique_ptr<Daemon> former_;
 };
 
 }  // namespace storpool::sim

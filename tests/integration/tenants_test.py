@@ -87,7 +87,8 @@ class ProjectTest(TenantTest):
 
         self.assertEqual(self.data("project acme info")["used"]["volumeBytes"], 64 << 20)
         self.ctl("project acme update metadataBudget 1K")
-        self.assertIn("metadata budget of 1 KiB", self.refusal("volume acme-v update tag a=b", **tenant))
+        refusal = self.refusal("volume acme-v update tag a=b", **tenant)
+        self.assertIn("metadata budget of 1 KiB", refusal)
         self.assertEqual(self.data("project acme info")["metadata"]["budgetBytes"], 1024)
         metrics = self.metrics(self.ctl("token metrics create role read").strip())
         self.assertRegex(metrics, r'storpool_project_used_bytes\{[^}]*"volumes"[^}]*\} 67108864')

@@ -32,7 +32,9 @@ Leader::Leader(env::Reactor& reactor, Replica& replica, env::ReplicatedLog& log,
                [this] { Changed(); }},
       proposals_(context_, log),
       rollback_guard_(context_, log.last_index()),
-      registration_(context_, rollback_guard_, [this](const PeerState& peer) { OnJoined(peer); }),
+      history_guard_(context_, log.last_index()),
+      registration_(context_, rollback_guard_, history_guard_,
+                    [this](const PeerState& peer) { OnJoined(peer); }),
       sole_writers_(context_, log),
       tick_(reactor, [this] { Tick(); }) {}
 
@@ -104,11 +106,12 @@ void Leader::Propose(Command command, Done done) {
 }
 
 void Leader::Submit(Command command, Done done) {
-  if (rollback_guard_.MustDefer(command)) {
+  absl::Status allowed = history_guard_.Check(command);
+  if (allowed.ok() && rollback_guard_.MustDefer(command)) {
     return rollback_guard_.Defer(std::move(command), std::move(done));
   }
   expiry_.AddLifetime(command);
-  absl::Status allowed = rollback_guard_.Check(command);
+  allowed.Update(rollback_guard_.Check(command));
   allowed.Update(restoration_.Check(command));
   absl::StatusOr<std::string> bytes = allowed.ok() ? proposals_.Prepare(command) : allowed;
   if (!bytes.ok()) {
@@ -131,6 +134,7 @@ void Leader::Changed() {
 void Leader::Settle() {
   settle_posted_ = false;
   if (is_replaced_) return;
+  if (history_guard_.Settle()) DisconnectPeers();
   if (rollback_guard_.TakeDisconnect()) DisconnectPeers();
   if (restoration_.TakeEnd()) SendWithheld();
   map_news_.Push();
@@ -147,7 +151,7 @@ void Leader::Settle() {
 
 void Leader::Decide() {
   if (!state_.initialized() || rollback_guard_.halted_by() != nullptr) return;
-  if (host_orders_.nodes_are_stopping()) return;
+  if (host_orders_.nodes_are_stopping() || history_guard_.given_up_for()) return;
   if (!state_.cluster().restoring()) openings_.Decide();
   membership_.Decide();
   if (state_.cluster().restoring()) return;
@@ -164,7 +168,7 @@ void Leader::Tick() {
   const Instant now = reactor_.Now();
   tick_.StartAt(now + options_.tick);
   if (now >= alive_at_) SendAlive(now);
-  if (host_orders_.nodes_are_stopping()) return Settle();
+  if (host_orders_.nodes_are_stopping() || history_guard_.given_up_for()) return Settle();
   registration_.Tick(now);
   client_leases_.Tick(now);
   rollback_guard_.Tick(now);

@@ -50,6 +50,7 @@
 #include "lib/metadata/leader/peers/registration.h"
 #include "lib/metadata/leader/peers/restricted_peers.h"
 #include "lib/metadata/leader/peers/security_orders.h"
+#include "lib/metadata/leader/restore/history_guard.h"
 #include "lib/metadata/leader/restore/metadata_copies.h"
 #include "lib/metadata/leader/restore/metadata_copy_sender.h"
 #include "lib/metadata/leader/restore/restoration.h"
@@ -110,6 +111,8 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   ChangedBlockQueries& changed_block_queries() { return changed_block_queries_; }
   DriveOrders& drive_orders() { return drive_orders_; }
   HostOrders& host_orders() { return host_orders_; }
+  HistoryGuard& history_guard() { return history_guard_; }
+  const HistoryGuard& history_guard() const { return history_guard_; }
   MetadataCopies& metadata_copies() { return metadata_copies_; }
   const MetadataCopies& metadata_copies() const { return metadata_copies_; }
   RestoredSecurity& restored_security() { return restoration_.security(); }
@@ -176,6 +179,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   Proposals proposals_;
   Waits waits_{context_};
   RollbackGuard rollback_guard_;
+  HistoryGuard history_guard_;
   Registration registration_;
   ClientLeases client_leases_{context_};
   Restoration restoration_{context_};

@@ -45,6 +45,7 @@ void Leader::OnLinkMessage(control::Peer* link, const ToMetadata& message) {
     registration_.OnRegister(state, message.register_());
     return;
   }
+  if (message.has_visit()) return registration_.OnVisit(*state, message.visit());
   if (!state->registered) return;  // nothing else is heard before
   if (state->kind == PeerKind::kNode) {
     live_.FactsOfNode(state->id).last_heard = reactor_.Now();
@@ -61,6 +62,8 @@ void Leader::OnLinkMessage(control::Peer* link, const ToMetadata& message) {
     case ToMetadata::kAlarm:
       context_.AddAlarm(NameOf(*state), message.alarm().text());
       return context_.live.SetObjectsOfLastAlarm(message.alarm());
+    case ToMetadata::kMet:
+      return history_guard_.OnMet(message.met());
     case ToMetadata::kSuspect:
       return ejection_.OnSuspect(*state, message.suspect());
     case ToMetadata::kAttachmentReady:

@@ -22,6 +22,7 @@ env::SharedStore::Transaction Roster::Renewal(uint64_t applied, const Condition&
   presence.set_host(condition.host);
   presence.set_process(condition.process);
   presence.set_security(condition.security);
+  presence.set_diverged(condition.diverged);
   env::SharedStore::Transaction renewal{
       {env::SharedStore::Comparison::There(keys_.Daemon(own_))},
       {Operation::Put(keys_.Presence(own_), presence.SerializeAsString())},
@@ -61,7 +62,8 @@ void Roster::OnRecords(Instant now, uint64_t last, const env::SharedStore::Resul
     one->second.applied = presence.applied();
     one->second.condition = {presence.member_error(), presence.file_system_bytes(),
                              presence.free_bytes(),   presence.host(),
-                             presence.process(),      presence.security()};
+                             presence.process(),      presence.security(),
+                             presence.diverged()};
     one->second.quiet = Duration();
   }
   for (auto& [name, one] : seen) {

@@ -29,6 +29,7 @@ class Roster {
     std::string host = {};
     uint64_t process = 0;
     std::string security = {};  // serialized
+    std::string diverged = {};
     bool operator==(const Condition&) const = default;
   };
   struct Daemon {

@@ -452,7 +452,9 @@ void SharedLog::OnRecorded(absl::StatusOr<Result> result) {
 }
 
 void SharedLog::RenewPresence() {
-  Ask(roster_.Renewal(position_.index, events_.condition()), &SharedLog::OnPresenceRenewed);
+  Roster::Condition condition = events_.condition();
+  condition.diverged = diverged_;
+  Ask(roster_.Renewal(position_.index, condition), &SharedLog::OnPresenceRenewed);
   presence_.StartIn(Roster::kRenewEvery);
 }
 
@@ -482,6 +484,10 @@ void SharedLog::Halt(const absl::Status& why) {
   append_.Stop();
   record_.Stop();
   presence_.Stop();
+  if (absl::IsAborted(why)) {
+    diverged_ = std::string(why.message());
+    RenewPresence();
+  }
   if (led) {
     leader_ = {false, leader_.term, ""};
     events_.on_leader(leader_);

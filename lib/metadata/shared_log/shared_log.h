@@ -57,7 +57,8 @@ class SharedLog final : public env::ReplicatedLog {
     // Whenever it is another one than before.
     std::function<void(const Leader&)> on_leader;
     // Once: this daemon was removed or is a duplicate, its history is not that of the store, or
-    // what is there cannot be read. From then on it neither leads nor follows.
+    // what is there cannot be read. From then on it neither leads nor follows. kAborted says that
+    // its log has diverged, which it goes on telling the others.
     std::function<void(const absl::Status& why)> on_halt;
     // Asked now and then, for the other daemons to know.
     std::function<Roster::Condition()> condition = [] { return Roster::Condition(); };
@@ -95,6 +96,7 @@ class SharedLog final : public env::ReplicatedLog {
 
   const Leader& leader() const { return leader_; }
   const StoreProgress& progress() const { return progress_; }
+  const std::string& diverged() const { return diverged_; }  // why; empty if it has not
   // As the one that leads sees them.
   std::vector<Roster::Daemon> daemons() const { return roster_.daemons(); }
   // One that is lost for good is no longer counted on, and can never lead; `name` as Removable
@@ -158,6 +160,7 @@ class SharedLog final : public env::ReplicatedLog {
   const Events events_;
   const LogKeys keys_;
   Role role_ = Role::kFollows;
+  std::string diverged_;
   Leader leader_;
   Seen seen_;
   Patience patience_;

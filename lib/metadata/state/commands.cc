@@ -152,6 +152,8 @@ absl::Status ApplyOne(Records& r, const Command& command, Outcome& out) {
       return Apply(r, command.set_duplicates(), out);
     case Command::kBeginRestore:
       return Apply(r, command.begin_restore(), out);
+    case Command::kUpdateHistory:
+      return Apply(r, command.update_history(), out);
     case Command::kConfirmRollback:
       return Apply(r, command.confirm_rollback(), out);
     case Command::kForgetService:

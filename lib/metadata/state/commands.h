@@ -133,4 +133,7 @@ absl::Status Apply(Records& r, const BeginRestore& c, Outcome& out);
 absl::Status Apply(Records& r, const RollbackConfirmRequest& c, Outcome& out);
 absl::Status Apply(Records& r, const ForgottenAdoptRequest& c, Outcome& out);
 
+// histories.cc
+absl::Status Apply(Records& r, const UpdateHistory& c, Outcome& out);
+
 }  // namespace storpool::metadata

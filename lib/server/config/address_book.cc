@@ -16,6 +16,7 @@
 #include "absl/strings/str_split.h"
 #include "lib/base/digest.h"
 #include "lib/env/posix/durable_file.h"
+#include "lib/server/config/history_file.h"
 
 namespace storpool::server {
 namespace {
@@ -80,6 +81,19 @@ AddressBook::AddressBook(const std::string& folder, const std::string& credentia
   file.read(text.data(), std::ssize(text));
   text.resize(static_cast<size_t>(file.gcount()));
   learned_ = ParseAddressList(text);
+  const model::HistoryNote note = HistoryFile(folder, credential, kHistoryOfClients).Read();
+  if (note.id != 0) restored_ = note.current;
+}
+
+std::vector<std::string> AddressBook::learned() const {
+  std::vector<std::string> addresses = restored_;
+  std::erase_if(addresses, [this](const std::string& address) {
+    return std::ranges::count(learned_, address) + std::ranges::count(configured_, address) == 0;
+  });
+  for (const std::string& address : learned_) {
+    if (std::ranges::count(addresses, address) == 0) addresses.push_back(address);
+  }
+  return addresses;
 }
 
 AddressBook::~AddressBook() {

@@ -37,8 +37,9 @@ class AddressBook {
   AddressBook& operator=(const AddressBook&) = delete;
   ~AddressBook();  // waits until the file is written
 
-  // To be tried before the configured ones. Empty if those are complete.
-  const std::vector<std::string>& learned() const { return learned_; }
+  // To be tried before the configured ones. Empty if those are complete, unless the host has
+  // followed a restore: the former metadata may answer too, so the restored one comes first.
+  std::vector<std::string> learned() const;
   // Writes in the background, and only if the set of addresses has changed.
   void Keep(std::vector<std::string> addresses);
 
@@ -47,6 +48,7 @@ class AddressBook {
   const OnError on_error_;
   std::string path_;
   std::vector<std::string> learned_;
+  std::vector<std::string> restored_;
   std::future<void> written_;
 };
 

@@ -7,6 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "lib/server/config/history_file.h"
+
 namespace storpool::server {
 namespace {
 
@@ -29,6 +31,21 @@ TEST_F(AddressBookTest, KeepsTheLastListForTheNextStart) {
   EXPECT_EQ(Open().learned(), (Addresses{"c:1", "b:1"}));
   Open().Keep({"a:1"});
   EXPECT_EQ(Open().learned(), Addresses());
+}
+
+TEST_F(AddressBookTest, RestoredMetadataComesFirstIfItIsKnown) {
+  HistoryFile(folder_, "secret", kHistoryOfClients).Write({.id = 5, .current = {"b:1", "x:1"}});
+  EXPECT_EQ(AddressBook(folder_, "secret", {"a:1", "b:1"}).learned(), Addresses{"b:1"});
+}
+
+TEST_F(AddressBookTest, AHistoryDoesNotReplaceItsSuccessorInASharedFile) {
+  const model::HistoryNote later = {6, {5}, {"b:1"}, {"a:1"}};
+  for (const model::HistoryNote& note : {later, {.id = 5}, {.current = {"a:1"}}}) {
+    HistoryFile(folder_, "secret", kHistoryOfClients).Write(note);
+  }
+  EXPECT_EQ(HistoryFile(folder_, "secret", kHistoryOfClients).Read(), later);
+  EXPECT_EQ(HistoryFile(folder_, "secret", HistoryOfNode(1)).Read().id, 0u);
+  EXPECT_EQ(ParseHistoryNote("6 x\nb:1\n\n").id, 0u);
 }
 
 TEST_F(AddressBookTest, WritesNothingIfTheConfigurationIsComplete) {

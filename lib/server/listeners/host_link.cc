@@ -29,4 +29,17 @@ void KeepAddresses(const std::string& folder, const embed::ClusterUuid& cluster,
   link.on_learned = [book](const std::vector<std::string>& addresses) { book->Keep(addresses); };
 }
 
+void KeepHistory(const std::string& folder, const embed::ClusterUuid& cluster,
+                 const std::string& whose, env::LogSink& log, rpc::LinkOptions& link) {
+  const auto file = std::make_shared<HistoryFile>(
+      folder, embed::FormatUuid(cluster), whose, [&log](const absl::Status& error) {
+        log.Log(
+            env::LogLevel::kWarning, "metadata link",
+            absl::StrCat("the next start may follow metadata that was given up: ", error.message(),
+                         "; set STORPOOL_STATE_FOLDER to a writable directory"));
+      });
+  link.history = file->Read();
+  link.on_history = [file](const model::HistoryNote& note) { file->Write(note); };
+}
+
 }  // namespace storpool::server

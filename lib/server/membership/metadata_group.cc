@@ -51,6 +51,7 @@ MetadataStatusAnswer EtcdMetadataGroup::Status() const {
     one.set_free_bytes(condition.free_bytes);
     one.set_host(condition.host);
     one.set_process(condition.process);
+    one.set_diverged(daemon.own ? log_.diverged() : condition.diverged);
     if (!one.mutable_security()->ParseFromString(condition.security)) one.clear_security();
   }
   for (const env::EtcdMemberHealth& member : etcd_->members()) {

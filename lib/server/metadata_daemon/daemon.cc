@@ -19,6 +19,7 @@ constexpr Duration kAskAgain = Duration::Seconds(1);
 
 constexpr Duration kNoteOnsets = Duration::Seconds(10);
 constexpr Duration kLogStallEvery = Duration::Seconds(15);
+constexpr Duration kLogDivergenceEvery = Duration::Seconds(300);
 
 metadata::Options WithTerm(metadata::Options options, uint64_t term, std::function<void()> again) {
   options.term = term;
@@ -74,8 +75,17 @@ MetadataStatusAnswer Daemon::Status() const {
   return status;
 }
 
+void Daemon::OnDiverged(const std::string& why) {
+  LeadElsewhere("");
+  guard_.RefuseAll(health::ExplainDivergence(self_.address, why, Status()));
+  LogStall();
+}
+
 void Daemon::LogStall() {
-  log_stall_.StartIn(kLogStallEvery);
+  log_stall_.StartIn(guard_.refusal().ok() ? kLogStallEvery : kLogDivergenceEvery);
+  if (!guard_.refusal().ok()) {
+    return sink_.Log(env::LogLevel::kError, kComponent, std::string(guard_.refusal().message()));
+  }
   MetadataStatusAnswer status = Status();
   if (!health::IsStalled(status)) return;
   health::NoteStall(status);

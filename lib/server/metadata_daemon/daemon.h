@@ -51,6 +51,9 @@ class Daemon {
   // As the log says: this daemon leads, and has applied all that was answered before; or another.
   absl::Status LeadHere(uint64_t term);
   void LeadElsewhere(const std::string& address);
+  // Its log is not the shared one. A restart would not help, so it stays, for the vote of its etcd
+  // member, and says what to do. Its state is outdated, so it passes no command on.
+  void OnDiverged(const std::string& why);
 
   // Where it listens; known only once it does.
   void set_address(const std::string& address);

@@ -26,6 +26,7 @@ LogGuard::LogGuard(env::Reactor& reactor, api::Commands& commands, const std::st
 void LogGuard::Run(const google::protobuf::Message& request,
                    std::shared_ptr<google::protobuf::Message> answer, metadata::Caller caller,
                    Ended ended) {
+  if (!refusal_.ok()) return ended(api::MarkUnanswered(refusal_));
   const api::AdminMethod method = api::MethodOf(request);
   if (!runs_here()) {
     ended = [this, tell = std::move(ended)](const absl::Status& outcome) mutable {

@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "lib/api/commands.h"
 #include "lib/env/reactor.h"
@@ -21,6 +22,10 @@ class LogGuard final : public api::Commands {
   // `commands` answers nothing after this has ended. `address` is this daemon's, and outlives this.
   LogGuard(env::Reactor& reactor, api::Commands& commands, const std::string& address,
            std::function<MetadataStatusAnswer()> status);
+
+  // From now on every command fails with this, and its caller tries another daemon.
+  void RefuseAll(absl::Status why) { refusal_ = std::move(why); }
+  const absl::Status& refusal() const { return refusal_; }
 
   void Run(const google::protobuf::Message& request,
            std::shared_ptr<google::protobuf::Message> answer, metadata::Caller caller,
@@ -40,6 +45,7 @@ class LogGuard final : public api::Commands {
   const std::string& address_;
   const std::function<MetadataStatusAnswer()> status_;
   uint64_t next_ = 0;
+  absl::Status refusal_;
   std::map<uint64_t, Ended> changes_;  // not answered yet
   env::Timer check_;
 };

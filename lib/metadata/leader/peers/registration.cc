@@ -24,7 +24,7 @@ std::span<const uint8_t> Bytes(const std::string& text) {
 
 }  // namespace
 
-absl::Status Registration::CheckRegister(const PeerState& peer, const Register& message) const {
+absl::Status Registration::CheckMember(const PeerState& peer, const Register& message) const {
   if (!state_.initialized()) {
     return absl::FailedPreconditionError(
         "there is no cluster yet; create one with 'storpoolctl metadata init'");
@@ -44,6 +44,19 @@ absl::Status Registration::CheckRegister(const PeerState& peer, const Register& 
         absl::StrCat("it does not know the secret of cluster ", cluster.name(),
                      "; copy the cluster file of this cluster to it"));
   }
+  return absl::OkStatus();
+}
+
+void Registration::OnVisit(const PeerState& peer, const MetadataVisit& visit) {
+  Register credentials;
+  credentials.set_cluster(visit.cluster());
+  credentials.set_proof(visit.proof());
+  credentials.set_nonce(visit.nonce());
+  if (CheckMember(peer, credentials).ok()) history_guard_.OnVisit(peer, visit.side());
+}
+
+absl::Status Registration::CheckRegister(const PeerState& peer, const Register& message) const {
+  SP_RETURN_IF_ERROR(CheckMember(peer, message));
   if (message.process() == 0 || message.who_case() == Register::WHO_NOT_SET) {
     return absl::InvalidArgumentError("an incomplete Register");
   }
@@ -73,6 +86,7 @@ void Registration::OnRegister(const std::shared_ptr<PeerState>& peer, const Regi
   *peer->hello.mutable_runner() = runner;
   peer->kind = message.has_node() ? PeerKind::kNode : PeerKind::kClient;
   peer->id = message.has_node() ? message.node().id() : message.client().id();
+  if (!history_guard_.Admit(*peer)) return;
   if (const auto refused = rollback_guard_.RefusalOf(*peer)) return Refuse(*peer, *refused);
   if (DismissIfRemoved(state_, *peer) || !rollback_guard_.Admit(*peer)) return;
   if (message.client().leased()) return JoinWithLease(peer);
@@ -199,6 +213,7 @@ void Registration::Welcome(PeerState& peer) {
     // Also an older one: it shows that the node keeps a copy, and that no change was missed.
     message.mutable_registered()->set_copy_above_version(0);
   }
+  history_guard_.Complete(peer, *message.mutable_registered());
   peer.link->Send(message);
   joined_(peer);
 }

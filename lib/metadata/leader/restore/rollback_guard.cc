@@ -184,7 +184,7 @@ bool RollbackGuard::TakeDisconnect() {
 absl::Status RollbackGuard::Check(const Command& command) const {
   const bool leads_to_restore = command.has_begin_restore() || command.has_raise_cluster_level() ||
                                 command.has_forget_service() || command.has_node_joined() ||
-                                command.has_client_joined();
+                                command.has_client_joined() || command.has_update_history();
   if (!halt_ || leads_to_restore) return absl::OkStatus();
   return BusyForNow(
       "metadata was rolled back to an older state, and accepts no change; see 'explain'");

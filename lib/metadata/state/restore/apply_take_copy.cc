@@ -7,6 +7,7 @@
 
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/control/history.h"
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/core/keys.h"
 #include "lib/metadata/state/core/versions.h"
@@ -33,6 +34,13 @@ void KeepOwn(const ClusterRecord& own, ClusterRecord& taken) {
   taken.set_generation(std::max(taken.generation(), own.generation()));
   // In a backup it is of an earlier rollback, which the copy knows better.
   if (own.has_rollback() && own.restored_version() != 0) *taken.mutable_rollback() = own.rollback();
+  MetadataHistory history = own.history();
+  if (history.id() != 0) {
+    control::Replace(history, taken.history());
+    *taken.mutable_history() = std::move(history);
+  }
+  taken.set_history_due(own.history_due());
+  *taken.mutable_other_sides() = own.other_sides();
 }
 
 void ReplaceRecords(Records& r, const CopiedState& state) {

@@ -124,6 +124,8 @@ absl::Status Parse(std::string_view body, env::KeyValueBatch& batch, ClusterReco
   Jump(found);
   found.set_version_base(found.version_base() + applied);
   found.set_restoring(!nodes.empty() || takes_copy);
+  found.set_history_due(true);
+  found.clear_other_sides();  // Those that still run are met again.
   found.clear_restore_waits_for();
   for (uint32_t id : nodes) found.add_restore_waits_for(id);
   cluster = found;
