@@ -49,7 +49,9 @@ std::vector<Topic> DataTopics() {
       {{"sites", "witness", "two hosts", "zone", "stretched cluster"},
        "A cluster outlives the loss of a site if it has three sites, or two and a witness: a small "
        "host in a third location, joined with 'cluster join TOKEN witness'. Two hosts with a "
-       "witness outlive the loss of any one. See docs/operations/sites.md.",
+       "witness outlive the loss of any one. Never start a witness from an image or a VM "
+       "snapshot: the cluster could serve old data. Remove it, and join a new one. See "
+       "docs/operations/sites.md.",
        {"cluster join TOKEN", "host NAME site SITE", "site list"}},
       {{"rollback", "roll back"},
        "To roll a volume back, detach it and revert it to a snapshot. If metadata itself went back "

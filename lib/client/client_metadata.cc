@@ -123,7 +123,7 @@ void Client::OnRefused(const Refused& message) {
     }
     lease_over_ = true;  // The id may have another holder: nothing more is sent under it.
   }
-  // Nodes would go on serving the sessions of a metadata that was given up (6.18).
+  // Nodes would go on serving the sessions of a metadata that was given up (6.20).
   if ((message.final() && options_.leased) || message.side().stopped()) {
     EndAll(absl::AbortedError(reason));
     for (auto& [id, fill] : fills_in_order_) {

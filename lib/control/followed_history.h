@@ -1,4 +1,4 @@
-// Which history of metadata a node or client follows, and where it looks for others (design 6.18).
+// Which history of metadata a node or client follows, and where it looks for others (design 6.20).
 // The link to metadata shows it every registration and answer.
 //
 // Invariant: it never follows a history that its own has replaced, whatever that leader says.

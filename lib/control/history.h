@@ -1,4 +1,4 @@
-// How two histories of one cluster are related (design 6.18).
+// How two histories of one cluster are related (design 6.20).
 //
 // Invariant: every history replaces the first one, so id 0 is in no list. Lists are bounded.
 #pragma once

@@ -1,4 +1,4 @@
-// What a node or client remembers of metadata across its restarts (design 6.18).
+// What a node or client remembers of metadata across its restarts (design 6.20).
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// The history of metadata that a node's disks have followed (design 6.18). It survives a new
+// The history of metadata that a node's disks have followed (design 6.20). It survives a new
 // operating system, and moves with the disks.
 //
 // Invariant: a disk stores a history before any config of it, and never goes back to a former one.

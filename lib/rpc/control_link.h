@@ -5,7 +5,7 @@
 // A wrong certificate is a refusal for good only while nobody has taken this process in: one that
 // is at work goes on, and searches on.
 //
-// After a restore it also keeps visiting the addresses at which metadata has been (design 6.18).
+// After a restore it also keeps visiting the addresses at which metadata has been (design 6.20).
 #pragma once
 
 #include <cstdint>

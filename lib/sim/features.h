@@ -92,6 +92,7 @@ enum class Feature : uint8_t {
   kClonedMachine,
   kRollbacks,
   kRestores,
+  kFormerMetadata,
   kTokens,
   kIncident,
   kSecondWriters,

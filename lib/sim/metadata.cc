@@ -357,7 +357,7 @@ void SimMetadata::RollBackAll() {
   if (store_) store_->Restore(store_image_);
 }
 
-void SimMetadata::GiveUp(const std::string& backup) {
+void SimMetadata::KeepAsFormer() {
   SP_CHECK(!store_.has_value());
   Daemon& daemon = *daemons_.front();
   daemon.Crash(/*power_lost=*/true);
@@ -367,6 +367,11 @@ void SimMetadata::GiveUp(const std::string& backup) {
     site_.control.AddMetadataHost(kFormer);
   }
   former_->CopyDirectory(daemon);
+}
+
+void SimMetadata::GiveUp(const std::string& backup) {
+  KeepAsFormer();
+  Daemon& daemon = *daemons_.front();
   daemon.BeginAnew(RestoredFrom(backup.empty() ? daemon.BackUpDirectory() : backup));
 }
 
@@ -384,6 +389,10 @@ void SimMetadata::RestoreFormer() {
 }
 
 void SimMetadata::SwapWithFormer() { std::swap(former_, daemons_.front()); }
+
+bool SimMetadata::former_leads() const {
+  return former_->running() && former_->daemon().leader() != nullptr;
+}
 
 metadata::Leader& SimMetadata::former() { return *former_->daemon().leader(); }
 

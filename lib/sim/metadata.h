@@ -61,8 +61,10 @@ class SimMetadata {
   void set_on_write(OnWrite on_write) { on_write_ = std::move(on_write); }
 
   // Of a single daemon: it stops, and its directory moves to the host kFormer, whose address all
-  // know. A restore of `backup`, or else of that directory, takes its place, and does not run yet.
+  // know.
   static constexpr char kFormer[] = "metadata-former";
+  void KeepAsFormer();
+  // Then a restore of `backup`, or else of that directory, takes its place, and does not run yet.
   void GiveUp(const std::string& backup = "");
   void StartFormer();
   void StopFormer();
@@ -70,7 +72,8 @@ class SimMetadata {
   void RestoreFormer();
   // The two exchange their roles here, but not their hosts: the others below mean the former.
   void SwapWithFormer();
-  metadata::Leader& former();  // while it runs
+  bool former_leads() const;
+  metadata::Leader& former();  // while it leads
 
   // A daemon leads. Only then may the others below be asked.
   bool running() const;

@@ -1,11 +1,13 @@
 #include "lib/sim/rollbacks.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/sim/admin_commands.h"
 
 namespace storpool::sim {
 namespace {
@@ -49,6 +51,7 @@ absl::Status Rollbacks::RunFor(Duration time, const OtherFaults& faults) {
 }
 
 void Rollbacks::Look() {
+  LookAtFormer();
   if (!operator_) return;
   const bool is_done = operator_->Act();
   if (operator_->has_all()) erasures_.TrustMetadata();
@@ -96,6 +99,10 @@ absl::Status Rollbacks::RollBackMetadata(bool from_backup) {
   if (from_backup) {
     log.Add("rollbacks", backup_only ? "restores only the backup" : "restores the backup");
     ++cluster_.site().work[Feature::kRestores];
+    if (keeps_former_) {
+      metadata.KeepAsFormer();
+      former_ = Former::kOff;
+    }
     metadata.Restore(backup_, backup_only);
     is_image_given_up_ = true;
   } else {
@@ -199,13 +206,50 @@ void Rollbacks::RollBackClient() {
   cluster_.Heal();
 }
 
+void Rollbacks::LookAtFormer() {
+  SimMetadata& metadata = cluster_.metadata();
+  if (former_ == Former::kOff && (!operator_ || operator_->has_all())) {
+    cluster_.site().log.Add("rollbacks", "starts the former metadata");
+    ++cluster_.site().work[Feature::kFormerMetadata];
+    metadata.StartFormer();
+    former_ = Former::kRunning;
+  }
+  if (former_ != Former::kRunning || !metadata.former_leads()) return;
+  for (const auto& node : cluster_.nodes()) {
+    if (!metadata.former().live().node(node->id().value()).up) continue;
+    verdict_.Update(absl::DataLossError("6.20: " + node->host() + " follows the former metadata"));
+  }
+}
+
+absl::Status Rollbacks::RetireFormer() {
+  if (former_ == Former::kNone) return absl::OkStatus();
+  SimMetadata& metadata = cluster_.metadata();
+  const auto both_report = [&] {
+    return former_ == Former::kRunning && metadata.former_leads() && metadata.ready() &&
+           metadata.former().history_guard().given_up_for() &&
+           std::ranges::count(StatusOf(cluster_).findings(), "former-metadata", &Finding::kind) > 0;
+  };
+  if (!cluster_.Await(kRollbackPatience, both_report)) {
+    return absl::DataLossError("6.20: the former metadata has come back unnoticed");
+  }
+  metadata.StopFormer();
+  former_ = Former::kNone;
+  metadata::Command keep;
+  keep.mutable_update_history()->set_keep(0);
+  cluster_.Await(kRollbackPatience, [&] { return metadata.Do(keep).ok(); });
+  return verdict();
+}
+
 absl::Status Rollbacks::AwaitOperator() {
   cluster_.Await(kRollbackPatience,
                  [this] { return !operator_ || !erasures_.verdict().ok() || !verdict().ok(); });
   SP_RETURN_IF_ERROR(erasures_.verdict());
   SP_RETURN_IF_ERROR(verdict());
-  if (!operator_) return CheckTokens();
-  return absl::DeadlineExceededError("6.17: the operator waits for " + operator_->waits_for());
+  if (operator_) {
+    return absl::DeadlineExceededError("6.17: the operator waits for " + operator_->waits_for());
+  }
+  SP_RETURN_IF_ERROR(RetireFormer());
+  return CheckTokens();
 }
 
 absl::Status Rollbacks::AwaitWitnesses() {

@@ -34,13 +34,16 @@ class Rollbacks {
   // Metadata is also restored from backups. In some runs the operator prefers them to the copy on
   // the disks, and has to repeat what they lack.
   void UseBackups();
+  // The daemon that a restore has given up starts again when restore mode has ended. It must stop,
+  // and no node may join it.
+  void KeepFormerMetadata() { keeps_former_ = true; }
   bool may_restore_backup_only() const { return may_restore_backup_only_; }
 
   // Lets the other faults run for `time` in all, with rollbacks in between. Ends healed.
   absl::Status RunFor(Duration time, const OtherFaults& faults);
   // Between turns.
   void Look();
-  const absl::Status& verdict() const { return restores_.verdict(); }
+  const absl::Status& verdict() const { return verdict_.ok() ? restores_.verdict() : verdict_; }
 
  private:
   void TakeImages();
@@ -53,6 +56,8 @@ class Rollbacks {
   absl::Status CheckTokens();
   absl::Status RollBackNode();
   void RollBackClient();
+  void LookAtFormer();
+  absl::Status RetireFormer();
   absl::Status AwaitOperator();
   absl::Status AwaitWitnesses();
 
@@ -66,9 +71,12 @@ class Rollbacks {
   bool is_image_given_up_ = false;  // Its log was replaced by a restore.
   RestoreChecker restores_{cluster_.metadata()};
   std::optional<RollbackOperator> operator_;
+  enum class Former : uint8_t { kNone, kOff, kRunning } former_ = Former::kNone;
+  absl::Status verdict_;
   uint64_t groups_made_ = 0;
   uint64_t tokens_made_ = 0;
   bool has_tokens_ = false, has_backups_ = false, may_restore_backup_only_ = false;
+  bool keeps_former_ = false;
 };
 
 }  // namespace storpool::sim

@@ -138,6 +138,7 @@ absl::Status OneRun::RunFaults() {
     return absl::OkStatus();
   }
   if (Has(kRestores)) rollbacks_.UseBackups();
+  if (Has(kFormerMetadata)) rollbacks_.KeepFormerMetadata();
   // A backup from within a rotation needs an operator who does more than repeat it.
   if (Has(kRotation) && rollbacks_.may_restore_backup_only()) {
     run_for(options_.load_time / 4);

@@ -116,6 +116,32 @@ class EtcdFaultsTest(unittest.TestCase):
         self.run_remedy(refusal, survivor)
         self.assert_restored()
 
+    def test_a_daemon_that_knows_lost_changes_stays_up_and_says_what_to_do(self):
+        self.share(3)
+        cluster = self.cluster
+        behind, reverted, ahead = cluster.all_metadata()
+        folder = cluster.folder_of(reverted.number)
+        behind.stop()
+        reverted.stop()
+        shutil.copytree(folder, folder + ".image", ignore=shutil.ignore_patterns("*.sock*"))
+        reverted.start()
+        cluster.change("lost")
+        cluster.wait("it has the change", lambda: len({
+            one["applied"] for one in cluster.ctl_json("metadata", "status")["daemons"]
+            if one["status"] in ("leads", "follows")}) == 1)
+        ahead.stop()
+        reverted.stop()
+        shutil.rmtree(folder)
+        os.rename(folder + ".image", folder)
+        behind.start()
+        reverted.start()
+        for number in range(20):
+            cluster.change(f"instead{number}")
+        ahead.start()
+        self.wait_for_text("knows changes that the others lack", "explain")
+        self.assertTrue(ahead.running())
+        self.assertIn("storpoolctl metadata remove", ahead.log_tail())
+
     def test_a_member_with_damaged_data_rejoins(self):
         self.share(3)
         daemon = self.cluster.all_metadata()[2]

@@ -80,6 +80,9 @@ class SharedMetadata(Cluster):
         """A further daemon, by a ticket, starts and listens."""
         ticket = self.ctl_json("metadata", "add")["ticket"]
         self.ctl("metadata", "join", ticket, "folder", self.folder_of(number), *more)
+        return self.start_further_daemon(number)
+
+    def start_further_daemon(self, number):
         daemon = self._process("metadata", number, [
             self.programs["storpool_metadata"], f"--folder={self.folder_of(number)}",
             f"--listen={self.addresses[number]}", f"--http={self.http_addresses[number]}"])

@@ -1,4 +1,4 @@
-// Metadata that was given up by a restore comes back (design 6.18).
+// Metadata that was given up by a restore comes back (design 6.20).
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

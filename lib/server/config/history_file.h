@@ -1,5 +1,5 @@
 // The history of metadata that a node, or the clients of a host, follow, kept for their next start
-// (design 6.18).
+// (design 6.20).
 //
 // Invariants: a file belongs to one cluster, whatever addresses are configured. Several programs
 // may share it, and none puts a history in place of its successor. A missing or damaged file says

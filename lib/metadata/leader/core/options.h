@@ -39,7 +39,7 @@ struct Options {
   uint64_t term = 1;  // of this leader; higher than that of any before
   // What belongs to this daemon alone and outlives the leader; nullptr: nothing does.
   env::KeyValueStore* own_store = nullptr;
-  // Draws the id of a history (6.18). Without it the id depends on the clock and the state alone.
+  // Draws the id of a history (6.20). Without it the id depends on the clock and the state alone.
   std::function<uint64_t()> random = nullptr;
   // A copy from the disks has replaced the state. What the leader remembers is of the former one,
   // so it does nothing more: its owner makes a new one, here if it likes.

@@ -1,4 +1,4 @@
-// Keeps this metadata apart from the others that the cluster has had (design 6.18): begins a
+// Keeps this metadata apart from the others that the cluster has had (design 6.20): begins a
 // history after a restore, judges the history of each peer, and stops this leader if it was given
 // up.
 //

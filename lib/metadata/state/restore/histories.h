@@ -1,4 +1,4 @@
-// The history of this metadata, and the other metadata services that it has met (design 6.18).
+// The history of this metadata, and the other metadata services that it has met (design 6.20).
 //
 // Invariant: the list of others is bounded, and never loses the one that this was given up for.
 #pragma once
