@@ -53,7 +53,7 @@ void AddFormer(const MetadataSide& former, const std::string& address, Findings&
           "their disks unchanged")
       .Since(former.met_seconds())
       .Until("you keep one side")
-      .Remedy("keep this side, then stop the former daemons and move their directories aside",
+      .Remedy("keep this side; 'explain' at the former metadata shows how to retire it",
               {KeepStep(address)})
       .Remedy("or keep the former side, and give up what was written here since the restore",
               {KeepStep(former.address())});

@@ -115,7 +115,7 @@ constexpr auto kFeatureRows = [] {
       {kRestores, "restores", 80, "metadata is restored from an earlier backup; restores",
        {kRollbacks}},
       {kFormerMetadata, "former-metadata", 90, "the metadata before a restore runs again; returns",
-       {kRestores}, {kMetadataQuorum, kWitness, kSites}},
+       {kRestores}},
       {kTokens, "tokens", 80, "a token is replaced before metadata is rolled back; changes",
        {kRollbacks}},
       {kIncident, "incident", 22, "one lasting fault comes first (incident.h); once", {kAged}},

@@ -83,16 +83,17 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
   uint64_t term() const { return term_; }
   bool is_clone() const { return name_ != host_; }
   const absl::Status& clone_status() const { return clone_status_; }
-  bool has_all() const {
-    return metadata_.store_ || daemon().state().applied() >= own_log_.last_index;
-  }
+  bool shares_log() const { return metadata_.store_ && host_ != kFormer; }
+  bool has_all() const { return shares_log() || daemon().state().applied() >= own_log_.last_index; }
 
   void Start() {
     Site& site = metadata_.site_;
     life_ = std::make_unique<Life>(site, host_);
     server::Daemon::Settings settings;
     settings.self = {.address = host_, .version = "sim"};
-    if (site.layout != Layout::kNoSites) settings.self.host = MachineOf(site.layout, host_);
+    if (site.layout != Layout::kNoSites && host_ != kFormer) {
+      settings.self.host = MachineOf(site.layout, host_);
+    }
     if (const SimKeyring* keyring = site.KeyringOf(ControlNetwork::kMetadata)) {
       settings.leader.keys = settings.self.keys = [keyring] { return keyring->keys(); };
     }
@@ -102,7 +103,7 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
       return std::make_unique<AtLeader>(metadata_);
     };
     settings.cluster.assign(site.cluster.begin(), site.cluster.end());
-    if (metadata_.store_) {
+    if (shares_log()) {
       ShareLog();
     } else {
       life_->log = std::make_unique<env::MemoryLog>(*life_->reactor, &own_log_);
@@ -112,7 +113,7 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
                                                      life_->sink, std::move(settings));
     site.log.Add(host_, "starts");
     SP_CHECK(life_->daemon->Start().ok());
-    if (!metadata_.store_) Lead(term_ + 1);
+    if (!shares_log()) Lead(term_ + 1);
     if (site.dashboards) StartDashboard();
     site.control.MetadataUp(*life_->reactor, life_->daemon->peer_router(), host_);
   }
@@ -135,6 +136,11 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
   }
 
   const env::MemoryKeyValueStore& state() const { return state_; }
+  uint64_t applied() const {
+    uint64_t index = 0;
+    metadata::DecodeKey(state_.Get(metadata::kAppliedKey).value_or(""), index);
+    return index;
+  }
 
   void BeginAnew(const env::MemoryKeyValueStore& state) {
     Crash(/*power_lost=*/false);
@@ -145,6 +151,7 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
 
   void CopyDirectory(const Daemon& from) {
     std::tie(state_, own_log_, term_) = std::tie(from.state_, from.own_log_, from.term_);
+    if (from.shares_log()) own_log_.last_index = from.applied();
   }
 
   // Of all that its log has. It does not run.
@@ -358,8 +365,7 @@ void SimMetadata::RollBackAll() {
 }
 
 void SimMetadata::KeepAsFormer() {
-  SP_CHECK(!store_.has_value());
-  Daemon& daemon = *daemons_.front();
+  Daemon& daemon = Newest();
   daemon.Crash(/*power_lost=*/true);
   StopFormer();
   if (former_ == nullptr) {
@@ -370,6 +376,7 @@ void SimMetadata::KeepAsFormer() {
 }
 
 void SimMetadata::GiveUp(const std::string& backup) {
+  SP_CHECK(!store_.has_value());
   KeepAsFormer();
   Daemon& daemon = *daemons_.front();
   daemon.BeginAnew(RestoredFrom(backup.empty() ? daemon.BackUpDirectory() : backup));
@@ -398,12 +405,11 @@ metadata::Leader& SimMetadata::former() { return *former_->daemon().leader(); }
 
 void SimMetadata::RollBackOne() { Choose().RollBack(); }
 
-std::string SimMetadata::Backup() const {
-  const auto newest = std::ranges::max_element(daemons_, {}, [](const auto& daemon) {
-    return daemon->state().Get(metadata::kAppliedKey).value_or("");
-  });
-  return BackupOf((*newest)->state());
+SimMetadata::Daemon& SimMetadata::Newest() const {
+  return **std::ranges::max_element(daemons_, {}, &Daemon::applied);
 }
+
+std::string SimMetadata::Backup() const { return BackupOf(Newest().state()); }
 
 void SimMetadata::Restore(const std::string& backup, bool backup_only) {
   const env::MemoryKeyValueStore state = RestoredFrom(backup, backup_only);

@@ -60,11 +60,11 @@ class SimMetadata {
   using OnWrite = std::function<void(const env::KeyValueStore& store, const env::KeyValueBatch&)>;
   void set_on_write(OnWrite on_write) { on_write_ = std::move(on_write); }
 
-  // Of a single daemon: it stops, and its directory moves to the host kFormer, whose address all
-  // know.
+  // The daemon that has applied most stops. Its directory is copied to the host kFormer, whose
+  // address all know, and which can lead alone.
   static constexpr char kFormer[] = "metadata-former";
   void KeepAsFormer();
-  // Then a restore of `backup`, or else of that directory, takes its place, and does not run yet.
+  // Of a single daemon: also a restore of `backup`, or else of that directory, takes its place.
   void GiveUp(const std::string& backup = "");
   void StartFormer();
   void StopFormer();
@@ -102,6 +102,7 @@ class SimMetadata {
  private:
   class Daemon;
   class AtLeader;
+  Daemon& Newest() const;
   Daemon* Leading() const;
   Daemon& Choose();
 

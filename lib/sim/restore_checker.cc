@@ -48,7 +48,7 @@ std::vector<AllowedDifference> AllowedDifferences() {
       {kTaken,
        {"cluster",
         {"restoring", "restore_waits_for", "restored_version", "lost_lineages", "rollback",
-         "history", "history_due", "other_sides", "expiry_held"},
+         "history", "history_due", "other_sides", "expiry_held", "rescans"},
         kOfRestore}},
       {kTaken, {"chain/", {"epoch_floor", "lives", "unwritten_since"}, kJumps}},
       {kTaken, {"line/", {"version", "since", "filled"}, kJumps}},

@@ -36,7 +36,9 @@ const Names kKindsThatCannotOccur = {
 StoreComparison ComparisonAcrossJumps() {
   return StoreComparison({
       {"applied", {}, "the log begins anew"},
-      {"cluster", {"restoring", "restore_waits_for"}, "restore mode begins"},
+      {"cluster",
+       {"restoring", "restore_waits_for", "restored_version", "rescans", "history_due"},
+       "restore mode begins"},
       {"cluster",
        {"version_base", "next_volume", "next_lineage", "lost_lineages", "layers_above",
         "next_fence", "last_operation", "next_table", "next_template", "min_generation"},
@@ -57,6 +59,7 @@ StoreComparison ComparisonAfterRestore() {
   return StoreComparison({
       {"applied", {}, "the log begins anew"},
       {"section/", {}, "versions only grow"},
+      {"cluster", {"history"}, "a restore begins one"},
       {"cluster",
        {"version_base", "generation", "next_volume", "next_lineage", "lost_lineages",
         "layers_above", "next_fence", "last_operation", "next_table", "next_template",
@@ -74,6 +77,7 @@ StoreComparison ComparisonAfterRestore() {
       {"volume/", {"next_generation"}, "likewise"},
       {"attachment/", {"attachment.generation", "attachment.floors"}, "likewise"},
       {"fill/", {"generation"}, "likewise"},
+      {"cluster", {"expiry_held"}, "nothing expires until the operator confirms"},
       {"volume/", {"trash.held"}, "nothing is purged until the operator confirms"},
   });
 }

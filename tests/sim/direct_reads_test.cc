@@ -130,11 +130,11 @@ TEST_F(DirectReadsTest, AReadIsTwoFramesOnItsHostUntilThatIsBusy) {
 // The local node gets the first eight reads in flight, and a third of the others.
 TEST_F(DirectReadsTest, ReadsSpreadEvenlyBeyondTheLeadOfTheLocalNode) {
   Begin({.seams = {}}, /*locks=*/true);
-  // A late message holds up the reads behind it, which counts most where a node has few of them.
-  const std::map<uint32_t, double> margins = {{1, 0.01}, {8, 0.01}, {32, 0.08}, {128, 0.03}};
+  // A late message holds up the reads behind it, so answers grow more slowly than reads in flight.
+  const std::map<uint32_t, double> margins = {{1, 0.01}, {8, 0.01}, {32, 0.11}, {128, 0.03}};
   for (const auto& [depth, margin] : margins) {
     SCOPED_TRACE(absl::StrCat("depth ", depth));
-    const double reads = Read(depth, 10'000);
+    const double reads = Read(depth, depth <= 8 ? 10'000 : 60'000);
     const double remote = depth <= 8 ? 0 : (depth - 8) / 3.0 / depth;
     EXPECT_NEAR(answers_of_node_["node1"] / reads, 1 - 2 * remote, margin);
     EXPECT_NEAR(answers_of_node_["node2"] / reads, remote, margin);

@@ -17,6 +17,7 @@ using testing::HasSubstr;
 class FormerMetadataTest : public testing::Test {
  protected:
   static constexpr char kGuestHost[] = "client11";
+  static constexpr int kRestoredRound = 4;  // is written while that site is lost
 
   SimMetadata& metadata() { return cluster_.metadata(); }
   SimClient& guest_client() { return cluster_.more_clients().front(); }
@@ -59,8 +60,12 @@ class FormerMetadataTest : public testing::Test {
     scene_.node(1).Crash(/*power_lost=*/true);
     guest_client().Crash();
     metadata().GiveUp();
-    SeparateSites(true);
     ContinueWithout(1);
+    guest_client().Start();  // as a guest on another machine, which is then turned off
+    scene_.WriteRound(kRestoredRound);
+    guest_client().Crash();
+    cluster_.site().control.ForgetHistory(kGuestHost);
+    SeparateSites(true);
   }
   void PowerReturns() {
     scene_.node(1).Start();
@@ -117,7 +122,7 @@ TEST_F(FormerMetadataTest, StopsWhenTheSitesMeetAndItsWritesAreKeptAside) {
   Keep();
   EXPECT_FALSE(HasFinding("former-metadata"));
   EXPECT_TRUE(IsUp(1));
-  ExpectKeptAsideAndHeal(101, {1});
+  ExpectKeptAsideAndHeal(101, {1, kRestoredRound});
 }
 
 TEST_F(FormerMetadataTest, ItsClientsStopEvenIfTheyDoNotReachTheRestoredOne) {
@@ -184,7 +189,7 @@ TEST_F(FormerMetadataTest, HostsThatMissedTheRestoreJoinIt) {
   PowerReturns();
   scene_.Run(20);
   EXPECT_FALSE(HasFinding("former-metadata"));
-  EXPECT_TRUE(scene_.Holds({1}));
+  EXPECT_TRUE(scene_.Holds({1, kRestoredRound}));
   EXPECT_TRUE(scene_.Heals());
 }
 

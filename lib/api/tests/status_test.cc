@@ -196,7 +196,7 @@ TEST_F(StatusTest, TokensThatNoDiskCanVouchForAreCriticalUntilConfirmed) {
   EXPECT_FALSE(is_unverified());
   EXPECT_FALSE(CheckTokensAreCurrent(cluster.leader().state().records()).ok());
   for (uint32_t node = 1; node <= 3; ++node) {
-    if (node > 1) cluster.node(node).ark_base.clear();
+    if (node > 1) cluster.node(node).copies.clear();
     cluster.node(node).Start();
   }
   EXPECT_TRUE(is_unverified());

@@ -316,7 +316,7 @@ TEST_F(WholeCopyTest, ItTakesTenThousandVolumesWithTheirSnapshots) {
   for (const uint32_t id : {1, 2, 3}) cluster.node(id).copies.clear();
   cluster.node(2).keeps_copy = cluster.node(3).keeps_copy = false;
   cluster.StartLeader();
-  cluster.node(1).Connect();
+  for (const uint32_t id : {1, 2}) cluster.node(id).Connect();
   for (int i = 0; i < 1000 && NewestOf(1).version() < state().version(); ++i) {
     cluster.node(1).Pump();
     cluster.reactor.RunUntilIdle();

@@ -65,7 +65,11 @@ std::set<uint32_t> NodesOfThisSide(const Records& r) {
 // In the restore mode that has just begun. What the other side's nodes know would win there, so
 // they are not awaited: they return later, with copies that are kept aside (6.16).
 void Overtake(Records& r, uint64_t id, ClusterRecord& cluster) {
+  MetadataSide before;
+  *before.mutable_history() = cluster.history();
   BeginHistory(id, cluster);
+  // Peers that have met this side earlier will still report it as another one.
+  NoteSide(cluster.history(), before, *cluster.mutable_other_sides());
   cluster.set_restores_backup_only(true);  // The newest copy may be the other side's.
   uint64_t jumps = 0;
   for (const MetadataSide& side : cluster.other_sides()) {
