@@ -1,11 +1,13 @@
 // Finds the handler of a request that comes as a message, and recognizes resent requests.
 #include <map>
 #include <memory>
+#include <string_view>
 #include <utility>
 
 #include "lib/api/admin.h"
 #include "lib/api/reconnects.h"
 #include "lib/api/roles.h"
+#include "lib/api/unanswered.h"
 #include "lib/api/withdrawals.h"
 #include "lib/base/check.h"
 #include "lib/metadata/leader/leader.h"
@@ -65,6 +67,29 @@ absl::Status CheckScopeOf(const metadata::Records& records, const Message& reque
   return metadata::CheckScope(records, caller.project(), request);
 }
 
+// The state of another side may have tokens that this one has deleted, so none chooses a side.
+// Metadata that was given up only explains itself and offers the ways out. For all else the caller
+// tries its other addresses.
+absl::Status CheckSides(const metadata::Leader& leader, const Message& request,
+                        const metadata::Caller& caller) {
+  const metadata::Visitor* visitor = caller.visitor();
+  const bool has_token = visitor != nullptr && (visitor->key() == metadata::Visitor::TOKEN ||
+                                                visitor->key() == metadata::Visitor::TOKEN_FILE);
+  const auto* confirm = google::protobuf::DynamicCastToGenerated<RollbackConfirmRequest>(&request);
+  if (confirm != nullptr && confirm->keep_this_side()) {
+    if (!has_token) return absl::OkStatus();
+    return absl::PermissionDeniedError(
+        "no token can choose a side: run 'metadata keep' on a host with the cluster file");
+  }
+  const absl::Status runs = leader.history_guard().CheckNotGivenUp();
+  if (runs.ok()) return runs;
+  const std::string_view method = MethodOf(request).name;
+  const bool is_allowed = method == "Status" || method == "MetadataStatus" ||
+                          (!has_token && method == "ClusterLevelRaise");
+  if (is_allowed && caller.project().empty()) return absl::OkStatus();
+  return MarkUnanswered(absl::UnavailableError(runs.message()));
+}
+
 void Dispatch(Admin& admin, metadata::Leader& leader, const env::Clock& clock,
               const Message& request, std::shared_ptr<Message> answer,
               const metadata::Caller& caller, Commands::Ended ended) {
@@ -90,6 +115,9 @@ void Admin::Run(const Message& request, std::shared_ptr<Message> answer, metadat
         Permit(*caller.visitor(), request, state(), clock_.WallSeconds());
     if (!standing.ok()) return ended(standing.status());
     caller = caller.InProject(standing->project);
+  }
+  if (absl::Status allowed = CheckSides(leader_, request, caller); !allowed.ok()) {
+    return ended(std::move(allowed));
   }
   ended = [this, is_tenant = !caller.project().empty(),
            tell = std::move(ended)](const absl::Status& outcome) mutable {

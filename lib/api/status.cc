@@ -69,7 +69,8 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
   const health::ChainFindings chains = health::OfChains(leader_, causes, now, answer);
   const health::HostsView view = ViewOfHosts();
   const health::Hosts hosts = health::AllHosts(view);
-  health::Findings all = health::OfHistories(leader_, self_.address);  // These explain the others.
+  health::Findings all = health::OfHistories(leader_, self_.address,
+                                             StatusOfMetadata().folder());  // It explains others.
   all.Append(health::OfRollback(leader_));
   all.Append(chains.dangers);
   health::AddSites(view, hosts, *answer.mutable_capacity());

@@ -101,7 +101,11 @@ class MetadataServer::Impl {
   // The log ends for a removed daemon. That is no failure if its whole host is leaving.
   void OnHalt(const absl::Status& why) {
     if (absl::IsAborted(why) && daemon_) return daemon_->OnDiverged(std::string(why.message()));
-    const bool leaves = absl::IsFailedPrecondition(why) && daemon_ && daemon_->IsHostLeaving();
+    const bool is_out = absl::IsFailedPrecondition(why) || absl::IsNotFound(why);
+    const bool leaves = is_out && daemon_ && daemon_->IsHostLeaving();
+    if (!leaves && absl::IsNotFound(why) && daemon_) {
+      return daemon_->Withdraw(absl::UnavailableError(why.message()));
+    }
     if (!leaves || !options_.on_stop) return OnFailure(why);
     options_.on_stop(std::string(why.message()));
   }

@@ -83,8 +83,9 @@ Findings OfRestoration(const metadata::Leader& leader);
 // findings_of_metadata.cc; part of OfMetadata
 Findings OfMetadataLog(const MetadataStatusAnswer& status);
 
-// findings_of_histories.cc. `address` is the leader's own.
-Findings OfHistories(const metadata::Leader& leader, const std::string& address);
+// findings_of_histories.cc. `address` and `folder` are the leader's own.
+Findings OfHistories(const metadata::Leader& leader, const std::string& address,
+                     const std::string& folder);
 
 // findings_of_rollback.cc
 Findings OfRollback(const metadata::Leader& leader);

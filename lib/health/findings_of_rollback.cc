@@ -38,8 +38,11 @@ void AddHalted(const metadata::State& state, const metadata::Rollback& rollback,
 void AddUnconfirmed(const metadata::Rollback& rollback, Findings& findings) {
   findings
       .Add(Finding::CRITICAL, "metadata-rolled-back", "metadata",
-           "metadata was rolled back to an older state: later configuration changes are lost, and "
-           "snapshot expiry is paused")
+           rollback.took_copy()
+               ? "metadata was rolled back, and has continued from the copy on the disks: only the "
+                 "changes of its last second may be lost, and snapshot expiry is paused"
+               : "metadata was rolled back to an older state: later configuration changes are "
+                 "lost, and snapshot expiry is paused")
       .Because(rollback.evidence())
       .Since(rollback.detected_seconds())
       .Until("you confirm the rollback")

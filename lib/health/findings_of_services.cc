@@ -114,11 +114,13 @@ Findings OfNodes(const metadata::Leader& leader, Instant now, StatusAnswer& answ
   std::map<uint32_t, std::vector<uint32_t>> disks;
   for (const auto& [id, record] : leader.state().disks())
     disks[record.disk().node()].push_back(record.disk().id());
+  const auto kept_out = leader.history_guard().kept_out();  // OfHistories explains those.
   Findings findings;
   for (const auto& [id, node] : leader.state().nodes()) {
     if (!node.up() && !disks.contains(node.id())) continue;
     answer.set_nodes(answer.nodes() + 1);
     answer.set_nodes_up(answer.nodes_up() + node.up());
+    if (kept_out.contains(node.id())) continue;
     if (!node.up()) AddNodeDown(leader, node.id(), disks[node.id()], now, findings);
     if (node.up() && disks.contains(node.id()))
       AddNodeSilent(leader.live().node(node.id()), node.id(), now, findings);

@@ -1,7 +1,9 @@
 #include "lib/node/disk_history.h"
 
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 
 #include "lib/control/history.h"
 #include "lib/node/chain_table.h"
@@ -20,12 +22,25 @@ MetadataHistory HistoryOn(DiskHost& disk) {
 
 }  // namespace
 
-MetadataHistory HistoryOnDisks(ChainTable& chains) {
+void DescribeHistories(ChainTable& chains, bool layers, Register& hello) {
   MetadataHistory latest;
+  std::set<std::pair<LineageId, LineVersion>> said;
+  if (layers) hello.mutable_layers();
   for (DiskHost* disk : chains.disks()) {
-    if (!disk->failed()) control::TakeLater(latest, HistoryOn(*disk));
+    if (disk->failed()) continue;
+    const MetadataHistory history = HistoryOn(*disk);
+    control::TakeLater(latest, history);
+    if (!disk->store().lines().empty()) hello.add_disk_histories(history.id());
+    if (!layers) continue;
+    for (const auto& [lineage, line] : disk->store().lines()) {
+      if (!said.insert({lineage, line.version}).second) continue;
+      LayersHere::OfLineage& here = *hello.mutable_layers()->add_lineages();
+      here.set_lineage(lineage.value());
+      if (line.dropped) continue;
+      for (const model::Layer& layer : line.layers) here.add_layers(layer.id.value());
+    }
   }
-  return latest;
+  if (latest.id() != 0) *hello.mutable_history() = std::move(latest);
 }
 
 void KeepHistoryOnDisks(ChainTable& chains, const MetadataHistory& history) {

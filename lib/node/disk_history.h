@@ -4,13 +4,14 @@
 // Invariant: a disk stores a history before any config of it, and never goes back to a former one.
 #pragma once
 
-#include "storpool/v1/history.pb.h"
+#include "storpool/v1/control.pb.h"
 
 namespace storpool::node {
 
 class ChainTable;
 
-MetadataHistory HistoryOnDisks(ChainTable& chains);
+// Says which histories the disks have followed, and with `layers` what they have left of lineages.
+void DescribeHistories(ChainTable& chains, bool layers, Register& hello);
 void KeepHistoryOnDisks(ChainTable& chains, const MetadataHistory& history);
 
 }  // namespace storpool::node

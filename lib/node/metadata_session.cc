@@ -155,9 +155,7 @@ void MetadataSession::Register() {
   r.set_takes_drive_orders(true);
   r.set_seen_term(term_);
   r.set_seen_version(std::max(seen_version_, StoredMetadataVersion(chains_)));
-  if (const MetadataHistory history = HistoryOnDisks(chains_); history.id() != 0) {
-    *r.mutable_history() = history;
-  }
+  DescribeHistories(chains_, says_layers_, r);
   NodeHere& node = *r.mutable_node();
   node.set_id(services_.self.value());
   node.set_name(identity_.name);
@@ -259,6 +257,10 @@ void MetadataSession::OnLinkMessage(const FromMetadata& message) {
 void MetadataSession::OnRefused(const Refused& refused) {
   reports_.set_registered(false);
   beat_.Stop();
+  if (refused.wants_layers()) {
+    says_layers_ = true;
+    return Register();
+  }
   if (std::exchange(refusal_, refused.reason()) != refused.reason()) {
     services_.LogOnce(env::LogLevel::kError,
                       absl::StrCat("metadata refuses node ", services_.self.value(), ": ",
@@ -277,6 +279,7 @@ void MetadataSession::OnRegistered(const Registered& registered) {
   KeepHistoryOnDisks(chains_, registered.side().history());
   reports_.set_registered(true);
   refusal_.clear();
+  says_layers_ = false;
   services_.LogOnce(env::LogLevel::kInfo, absl::StrCat("registered with metadata of cluster ",
                                                        registered.cluster_name()));
   if (registered.heartbeat_ms() > 0) {

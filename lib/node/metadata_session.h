@@ -121,7 +121,8 @@ class MetadataSession : private control::MetadataLink::Handler {
   Duration beat_every_;
   env::Timer beat_;
   env::Timer register_again_;
-  std::string refusal_;  // the last one, until registered
+  bool says_layers_ = false;  // when it registers
+  std::string refusal_;       // the last one, until registered
 };
 
 }  // namespace storpool::node

@@ -76,6 +76,8 @@ void ReportMerger::SendRegister() {
   Register& all = *message.mutable_register_();
   all.mutable_node()->clear_disks();
   all.clear_copies();
+  all.clear_disk_histories();
+  all.clear_layers();
   registered_.clear();
   for (Source& source : sources_) source.has_reported_lines = false;  // All are asked again.
   for (size_t i = 0; i < sources_.size(); ++i) {
@@ -83,6 +85,8 @@ void ReportMerger::SendRegister() {
     all.set_seen_term(std::max(all.seen_term(), part.seen_term()));
     all.set_seen_version(std::max(all.seen_version(), part.seen_version()));
     all.mutable_copies()->MergeFrom(part.copies());
+    all.mutable_disk_histories()->MergeFrom(part.disk_histories());
+    if (part.has_layers()) all.mutable_layers()->MergeFrom(part.layers());
     if (part.has_history()) control::TakeLater(*all.mutable_history(), part.history());
     for (const storpool::DiskHere& disk : part.node().disks()) {
       (*all.mutable_node()->add_disks() = disk).set_reactor(static_cast<uint32_t>(i));

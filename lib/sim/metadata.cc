@@ -366,7 +366,7 @@ void SimMetadata::RollBackAll() {
 
 void SimMetadata::KeepAsFormer() {
   Daemon& daemon = Newest();
-  daemon.Crash(/*power_lost=*/true);
+  daemon.Crash(/*power_lost=*/!store_);  // With a shared log its directory is all that is copied.
   StopFormer();
   if (former_ == nullptr) {
     former_ = std::make_unique<Daemon>(*this, kFormer);

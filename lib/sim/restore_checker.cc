@@ -57,6 +57,7 @@ std::vector<AllowedDifference> AllowedDifferences() {
       {kTaken, {"client/", {"process"}, kSessions}},
       {kTaken, {"attachment/", {"attachment.granted"}, kSessions}},
       {kRestored, {"attachment/", {}, "the load detaches and attaches meanwhile"}},
+      {kRestored, {"fill/", {}, "a frozen volume cannot be filled anew, and keeps its parent"}},
       {kRestored, {"fence/", {}, kSessions}},
       {kRestored, {"section/", {}, kJumps}},
       {kRestored, {"node/", {"up", "process"}, kPeers}},

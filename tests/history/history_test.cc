@@ -37,7 +37,7 @@ StoreComparison ComparisonAcrossJumps() {
   return StoreComparison({
       {"applied", {}, "the log begins anew"},
       {"cluster",
-       {"restoring", "restore_waits_for", "restored_version", "rescans", "history_due"},
+       {"restoring", "restore_waits_for", "restored_version", "rescans", "history_due", "rollback"},
        "restore mode begins"},
       {"cluster",
        {"version_base", "next_volume", "next_lineage", "lost_lineages", "layers_above",

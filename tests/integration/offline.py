@@ -4,6 +4,7 @@ import os
 import subprocess
 
 BLOCK, PAGE = 4096, 8192
+FIRST_COPY_LINEAGE = 0xFFFF << 48  # of the metadata copy
 
 
 def storpool_disk(*words, code=0):
@@ -50,7 +51,8 @@ class DiskFile:
         chunk, block = divmod(offset // BLOCK, 8192)
         return [(b["offset"], r["payload"] + (block - r["first"]) * BLOCK)
                 for b, r in self._records("entry")
-                if r["data"] and r["chunk"] == chunk and 0 <= block - r["first"] < r["blocks"]]
+                if r["data"] and r["lineage"] < FIRST_COPY_LINEAGE
+                and r["chunk"] == chunk and 0 <= block - r["first"] < r["blocks"]]
 
     def place(self, offset):
         return self._writes_of(offset)[-1][1]

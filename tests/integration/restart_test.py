@@ -122,7 +122,7 @@ class RestartTest(unittest.TestCase):
 
     def test_metadata_restored_while_volumes_are_in_use(self):
         """Its folder is lost, a backup comes back; nodes and clients run on. What was made after
-        the backup nobody knows any more, but its data stay on the disks."""
+        the backup comes from the disks."""
         with RunningCluster(size_mib=64) as cluster:
             folder = os.path.join(cluster.folder, "metadata")
             lost, backup = folder + ".lost", os.path.join(cluster.folder, "backup")
@@ -170,7 +170,7 @@ class RestartTest(unittest.TestCase):
 #Sessions begin anew, and what was under way in the former ones fails.
             lost = [fault for fault in writer.verify() if "write failed" not in fault]
             self.assertEqual(lost, [])
-            self.assertNotIn("later", [v["name"] for v in cluster.ctl_json("volume", "list")])
+            self.assertIn("later", [v["name"] for v in cluster.ctl_json("volume", "list")])
             pause(2)  # two heartbeats: how much is stored
             for disk in cluster.ctl_json("disk", "list").values():
                 self.assertGreater(disk["storedSize"], 30 << 20, "the lost volume is destroyed")

@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -82,6 +83,14 @@ class FormerMetadataTest : public testing::Test {
     SeparateSites(false);
     scene_.Run(20);
   }
+  void Delete(const std::string& name, bool snapshot) {
+    VolumeDeleteRequest remove;
+    remove.set_name(name);
+    remove.set_snapshot(snapshot);
+    remove.set_skip_trash(!snapshot);
+    ASSERT_EQ(scene_.Call(remove).status(), absl::OkStatus());
+    scene_.Run(10);
+  }
   void Keep() {
     RollbackConfirmRequest keep;
     keep.set_keep_this_side(true);
@@ -125,6 +134,65 @@ TEST_F(FormerMetadataTest, StopsWhenTheSitesMeetAndItsWritesAreKeptAside) {
   ExpectKeptAsideAndHeal(101, {1, kRestoredRound});
 }
 
+// No write tells these disks from a mirror that was merely away.
+TEST_F(FormerMetadataTest, ANodeThatHasFreedAVolumeOrSnapshotStaysOut) {
+  scene_.Create("gone");
+  scene_.Attach("gone");
+  scene_.WriteRound(1, "gone");
+  scene_.Detach("gone");
+  SnapshotCreateRequest snapshot;
+  snapshot.add_volumes()->set_volume("a");
+  snapshot.mutable_volumes(0)->set_name("s");
+  ASSERT_EQ(scene_.Call(snapshot).status(), absl::OkStatus());
+  scene_.Run(5);
+  LoseSite();
+  metadata().StartFormer();
+  scene_.node(1).Start();
+  scene_.Run(20);
+  metadata().SwapWithFormer();
+  Delete("gone", /*snapshot=*/false);
+  Delete("s", /*snapshot=*/true);
+  metadata().SwapWithFormer();
+  metadata().StopFormer();  // The two never meet.
+  SeparateSites(false);
+  scene_.Run(20);
+  EXPECT_FALSE(IsUp(1));
+  EXPECT_FALSE(HasFinding("node-down"));
+  EXPECT_THAT(scene_.FindingOf("node-kept-out").value().cause(),
+              HasSubstr("freed volume gone, snapshot s"));
+
+  Delete("gone", /*snapshot=*/false);
+  EXPECT_THAT(scene_.FindingOf("node-kept-out").value().cause(), HasSubstr("freed snapshot s"));
+  scene_.Stop({1});
+  scene_.ReplaceDrive(1);
+  scene_.Start({1});
+  guest_client().Start();
+  EXPECT_FALSE(HasFinding("node-kept-out"));
+  EXPECT_TRUE(scene_.Heals());
+  EXPECT_TRUE(scene_.Holds({1, kRestoredRound}));
+}
+
+TEST_F(FormerMetadataTest, NoTokenChoosesASideOrUsesTheFormerOne) {
+  MeetAfterWrites();
+  const auto ask = [this](const google::protobuf::Message& request, auto answer) {
+    const auto visitor = std::make_shared<metadata::Visitor>();
+    visitor->set_key(metadata::Visitor::TOKEN_FILE);
+    absl::Status outcome;
+    metadata().admin().Run(request, std::make_shared<decltype(answer)>(),
+                           metadata::Caller().As(visitor), [&](absl::Status s) { outcome = s; });
+    scene_.Run(10);
+    return outcome.code();
+  };
+  RollbackConfirmRequest keep;
+  keep.set_keep_this_side(true);
+  EXPECT_EQ(ask(keep, ChangeAnswer()), absl::StatusCode::kPermissionDenied);
+  EXPECT_EQ(ask(TokenListRequest(), TokenListAnswer()), absl::StatusCode::kOk);
+  metadata().SwapWithFormer();
+  EXPECT_EQ(ask(keep, ChangeAnswer()), absl::StatusCode::kPermissionDenied);
+  EXPECT_EQ(ask(TokenListRequest(), TokenListAnswer()), absl::StatusCode::kUnavailable);
+  EXPECT_EQ(ask(StatusRequest(), StatusAnswer()), absl::StatusCode::kOk);
+}
+
 TEST_F(FormerMetadataTest, ItsClientsStopEvenIfTheyDoNotReachTheRestoredOne) {
   LoseSite();
   metadata().StartFormer();
@@ -142,6 +210,7 @@ TEST_F(FormerMetadataTest, CanBeKeptInstead) {
   metadata().SwapWithFormer();
   Keep();
   EXPECT_FALSE(HasFinding("metadata-given-up"));
+  EXPECT_FALSE(HasFinding("former-metadata"));
   EXPECT_TRUE(FormerHasStopped());  // which is the restored one now
   EXPECT_TRUE(IsUp(2));
   EXPECT_FALSE(scene_.state().cluster().has_rollback());

@@ -35,16 +35,18 @@ env::SharedStore::Comparison Same(const std::string& key, const std::string& val
 }
 
 // Why this daemon has no record in the store; `tail` is what was found of the log's.
-absl::Status WhyUnknown(const std::vector<env::SharedStore::KeyValue>& tail) {
+absl::Status WhyUnknown(const std::vector<env::SharedStore::KeyValue>& tail, bool was_known) {
   if (tail.empty()) {
     return absl::DataLossError(
         "the store has no metadata log of this cluster: it was emptied, or is the wrong store. "
         "Keep this directory: 'storpoolctl metadata restore FOLDER NEWFOLDER' recovers metadata "
         "from it");
   }
-  return absl::FailedPreconditionError(
-      "this metadata daemon was removed ('metadata remove'): to add it again, delete its directory "
-      "and run 'metadata add'; if its host was removed, run 'cluster leave' there instead");
+  return absl::Status(
+      was_known ? absl::StatusCode::kFailedPrecondition : absl::StatusCode::kNotFound,
+      "this metadata daemon was removed ('metadata remove'), or metadata was restored without it: "
+      "to add it again, move its directory aside and run 'metadata add'; if its host was removed, "
+      "run 'cluster leave' there instead");
 }
 
 absl::Status NotKnown() {
@@ -285,7 +287,7 @@ void SharedLog::OnTaken(absl::StatusOr<Result> result) {
   if (!result.ok() || !result->held || !subscribed_) {  // or a gap was found meanwhile
     role_ = Role::kFollows;
     if (result.ok() && !result->held && result->found.at(0).empty()) {
-      return Halt(WhyUnknown(result->found.at(1)));
+      return Halt(WhyUnknown(result->found.at(1), recorded_.has_value()));
     }
     return look_.StartIn(result.ok() ? Duration() : options_.retry);
   }
@@ -439,7 +441,7 @@ void SharedLog::SendRecord() {
 void SharedLog::OnRecorded(absl::StatusOr<Result> result) {
   const Position sent = std::exchange(recording_, std::nullopt).value_or(Position());
   if (!result.ok()) return record_.StartIn(options_.retry);
-  if (!result->held) return Halt(WhyUnknown(result->found.at(0)));
+  if (!result->held) return Halt(WhyUnknown(result->found.at(0), recorded_.has_value()));
   joins_ = false;
   if (!presence_.active()) RenewPresence();
   if (!std::exchange(recorded_, sent)) Look();
@@ -460,7 +462,7 @@ void SharedLog::RenewPresence() {
 
 void SharedLog::OnPresenceRenewed(absl::StatusOr<Result> result) {
   if (!result.ok()) return;  // it is quiet until the next time
-  if (!result->held) return Halt(WhyUnknown(result->found.at(0)));
+  if (!result->held) return Halt(WhyUnknown(result->found.at(0), recorded_.has_value()));
   roster_.OnRecords(reactor_.Now(), position_.index, *result);
 }
 

@@ -76,8 +76,12 @@ MetadataStatusAnswer Daemon::Status() const {
 }
 
 void Daemon::OnDiverged(const std::string& why) {
+  Withdraw(health::ExplainDivergence(self_.address, why, Status()));
+}
+
+void Daemon::Withdraw(absl::Status why) {
   LeadElsewhere("");
-  guard_.RefuseAll(health::ExplainDivergence(self_.address, why, Status()));
+  guard_.RefuseAll(std::move(why));
   LogStall();
 }
 

@@ -51,9 +51,10 @@ class Daemon {
   // As the log says: this daemon leads, and has applied all that was answered before; or another.
   absl::Status LeadHere(uint64_t term);
   void LeadElsewhere(const std::string& address);
-  // Its log is not the shared one. A restart would not help, so it stays, for the vote of its etcd
-  // member, and says what to do. Its state is outdated, so it passes no command on.
-  void OnDiverged(const std::string& why);
+  // It cannot follow the shared log. A restart would not help, so it stays, for the vote of its
+  // etcd member, and says what to do. Its state is outdated, so it passes no command on.
+  void Withdraw(absl::Status why);
+  void OnDiverged(const std::string& why);  // as Withdraw, with the remedies for that
 
   // Where it listens; known only once it does.
   void set_address(const std::string& address);

@@ -352,7 +352,8 @@ void HistoryCluster::Repair() {
 void HistoryCluster::RestoreFrom(const std::string& backup) {
   std::vector<FakePeer*> running(nodes_.begin(), nodes_.end());
   running.insert(running.end(), clients_.begin(), clients_.end());
-  std::erase_if(running, [](const FakePeer* peer) { return !peer->up(); });
+  // One that was dismissed would join as a new one, as after any restart.
+  std::erase_if(running, [](const FakePeer* peer) { return !peer->up() || !peer->registered; });
   fake_.RestoreFrom(backup);
   Administer();
   for (FakePeer* peer : running) peer->Start();

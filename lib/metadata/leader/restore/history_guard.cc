@@ -19,6 +19,8 @@ namespace {
 using control::Kinship;
 using control::KinshipOf;
 
+constexpr Duration kKeptOutFor = Duration::Seconds(15);  // It asks again sooner.
+
 std::string GivenUpText(const MetadataSide& successor) {
   return absl::StrCat("this metadata was given up for a restored one ", PlaceOf(successor),
                       ", and has stopped");
@@ -91,9 +93,48 @@ bool HistoryGuard::Admit(const PeerState& peer) {
     reason = "it has followed another restore of metadata";
   } else if (kinship == Kinship::kFormer) {
     reason = WhyKeptOut(peer);
+    if (!reason.empty()) KeepOut(peer, {});
   }
-  if (!reason.empty()) SendAway(peer, reason);
-  return reason.empty();
+  if (reason.empty()) return AdmitDisks(peer);
+  SendAway(peer, reason);
+  return false;
+}
+
+// In restore mode the nodes correct the state. Afterwards their disks have to agree with it.
+bool HistoryGuard::AdmitDisks(const PeerState& peer) {
+  if (peer.kind != PeerKind::kNode) return true;
+  kept_out_.erase(peer.id);
+  const auto is_own = [this](uint64_t id) { return id == own().id(); };
+  if (state_.cluster().restoring() || std::ranges::all_of(peer.hello.disk_histories(), is_own) ||
+      !CheckHostNotRemoved(state_, peer.hello.host()).ok()) {
+    return true;
+  }
+  FromMetadata message;
+  Refused& refused = *message.mutable_refused();
+  if (!peer.hello.has_layers()) {
+    refused.set_wants_layers(true);
+  } else if (auto freed = VolumesFreedAt(state_, peer.hello.layers()); !freed.empty()) {
+    KeepOut(peer, std::move(freed));
+    refused.set_reason(
+        "under metadata that was given up, its disks have freed volumes or snapshots that exist "
+        "here; see 'storpoolctl explain'");
+  } else {
+    return true;
+  }
+  peer.link->Send(message);
+  return false;
+}
+
+void HistoryGuard::KeepOut(const PeerState& peer, std::set<uint64_t> freed) {
+  KeptOut& one = kept_out_[peer.id] = {peer.hello.node(), std::move(freed), context_.Now()};
+  for (DiskHere& disk : *one.node.mutable_disks()) disk.clear_chains();
+}
+
+std::map<uint32_t, HistoryGuard::KeptOut> HistoryGuard::kept_out() const {
+  std::map<uint32_t, KeptOut> recent = kept_out_;
+  std::erase_if(recent,
+                [this](const auto& one) { return context_.Now() - one.second.at > kKeptOutFor; });
+  return recent;
 }
 
 // A backup does not know the restores that came after it. The nodes do.
@@ -241,11 +282,14 @@ void HistoryGuard::TellPeers() {
 }
 
 absl::Status HistoryGuard::Check(const Command& command) const {
-  if (heard_.empty() && state_.cluster().other_sides().empty()) return absl::OkStatus();
-  const std::optional<MetadataSide> successor = given_up_for();
   const bool leads_out = command.has_update_history() || command.has_raise_cluster_level() ||
                          (is_keeping_ && command.has_begin_restore());
-  if (!successor || leads_out) return absl::OkStatus();
+  return leads_out ? absl::OkStatus() : CheckNotGivenUp();
+}
+
+absl::Status HistoryGuard::CheckNotGivenUp() const {
+  const std::optional<MetadataSide> successor = given_up_for();
+  if (!successor) return absl::OkStatus();
   return remedy::Advise(Busy(GivenUpText(*successor)), "see '{command}'", {"storpoolctl explain"});
 }
 

@@ -8,7 +8,9 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "absl/status/status.h"
@@ -34,8 +36,18 @@ class HistoryGuard {
 
   // An error for what must not enter the log of a stopped leader.
   absl::Status Check(const Command& command) const;
+  absl::Status CheckNotGivenUp() const;
   // Gives up all others that were met.
   void Keep(ProposalDone done);
+
+  // A node that has asked to join within the last seconds, and was refused for what it has done
+  // under another history.
+  struct KeptOut {
+    NodeHere node;
+    std::set<uint64_t> freed;  // as VolumesFreedAt; empty: it waits for the choice of a side
+    Instant at;
+  };
+  std::map<uint32_t, KeptOut> kept_out() const;
 
   // Also those that the log does not have yet.
   Sides others() const;
@@ -53,15 +65,18 @@ class HistoryGuard {
   void TellPeers();
   // Why the follower of a former history has to wait; empty if it may join.
   std::string WhyKeptOut(const PeerState& peer) const;
+  bool AdmitDisks(const PeerState& peer);
+  void KeepOut(const PeerState& peer, std::set<uint64_t> freed);
   bool JudgeRival(const PeerState& peer);
   void SendAway(const PeerState& peer, const std::string& reason);
 
   const Context& context_;
   const State& state_;
   const uint64_t start_index_;
-  Sides heard_;                // not yet in the state
-  std::string told_;           // the history that registered peers know
-  bool told_clients_ = false;  // else only nodes do
+  std::map<uint32_t, KeptOut> kept_out_;  // by node
+  Sides heard_;                           // not yet in the state
+  std::string told_;                      // the history that registered peers know
+  bool told_clients_ = false;             // else only nodes do
   bool is_beginning_ = false;
   bool is_recording_ = false;
   bool is_keeping_ = false;

@@ -32,8 +32,10 @@ absl::StatusOr<CopiedState> StagedState(const Records& r, const TakeCopy& last) 
 void KeepOwn(const ClusterRecord& own, ClusterRecord& taken) {
   taken.set_level(std::max(taken.level(), own.level()));
   taken.set_generation(std::max(taken.generation(), own.generation()));
-  // In a backup it is of an earlier rollback, which the copy knows better.
-  if (own.has_rollback() && own.restored_version() != 0) *taken.mutable_rollback() = own.rollback();
+  if (own.has_rollback()) {
+    *taken.mutable_rollback() = own.rollback();
+    taken.mutable_rollback()->set_took_copy(true);
+  }
   MetadataHistory history = own.history();
   if (history.id() != 0) {
     control::Replace(history, taken.history());

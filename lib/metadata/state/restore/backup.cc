@@ -121,6 +121,7 @@ absl::Status Parse(std::string_view body, env::KeyValueBatch& batch, ClusterReco
   if (takes_copy && found.restoring() && found.restored_version() == 0) {
     found.set_restored_version(found.version_base() - kIdJump);
   }
+  if (takes_copy) found.clear_rollback();  // The restore holds expiry, and the copy has its own.
   Jump(found);
   found.set_version_base(found.version_base() + applied);
   found.set_restoring(!nodes.empty() || takes_copy);

@@ -124,6 +124,24 @@ bool MustOvertake(const MetadataHistory& own, uint64_t version, const Sides& sid
   });
 }
 
+std::set<uint64_t> VolumesFreedAt(const Records& r, const LayersHere& node) {
+  std::set<uint64_t> volumes;
+  for (const LayersHere::OfLineage& here : node.lineages()) {
+    const Line* line = r.lines.Find(here.lineage());
+    if (line == nullptr || line->dropped()) continue;
+    const std::set<uint64_t> left(here.layers().begin(), here.layers().end());
+    const auto& layers = r.layers.all();
+    for (auto it = layers.lower_bound({here.lineage(), 0});
+         it != layers.end() && it->first.first == here.lineage(); ++it) {
+      const uint64_t layer = it->first.second;
+      // A layer above the node's newest was made without it.
+      if (left.contains(layer) || (!left.empty() && layer > *left.rbegin())) continue;
+      volumes.insert(it->second.snapshot() != 0 ? it->second.snapshot() : line->volume());
+    }
+  }
+  return volumes;
+}
+
 absl::Status Apply(Records& r, const UpdateHistory& c, Outcome& out) {
   ClusterRecord cluster = r.cluster;
   if (c.has_begin() && cluster.history_due()) BeginHistory(c.begin(), cluster);

@@ -268,7 +268,7 @@ absl::StatusOr<Rebuilt> Rebuild(const DiskSummaries& disks, std::string_view uui
   }
   const auto is_later = [version](const auto& disk) { return disk.newest_version() > version; };
   if (std::ranges::any_of(disks.disks(), is_later)) {
-    rebuilt.missing.emplace_back("latest changes, whose copy is incomplete or damaged");
+    rebuilt.missing.emplace_back("latest changes, whose copy did not fit or is damaged");
   }
   ClusterRecord cluster = r.cluster;
   cluster.set_version_base(version);
