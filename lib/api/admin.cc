@@ -3,6 +3,7 @@
 #include <string_view>
 #include <utility>
 
+#include "lib/api/unanswered.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/restore/backup.h"
 
@@ -36,6 +37,9 @@ void Admin::Change(metadata::Command command, Done<ChangeAnswer> done) {
 }
 
 void Admin::Backup(Done<BackupPieces> done) {
+  if (const absl::Status runs = leader_.history_guard().CheckNotGivenUp(); !runs.ok()) {
+    return done(MarkUnanswered(absl::UnavailableError(runs.message())));
+  }
   BackupPieces pieces;
   const absl::Status status = metadata::Backup(state().store(), [&pieces](std::string_view piece) {
     pieces.emplace_back().set_data(piece.data(), piece.size());

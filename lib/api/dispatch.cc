@@ -85,7 +85,7 @@ absl::Status CheckSides(const metadata::Leader& leader, const Message& request,
   if (runs.ok()) return runs;
   const std::string_view method = MethodOf(request).name;
   const bool is_allowed = method == "Status" || method == "MetadataStatus" ||
-                          (!has_token && method == "ClusterLevelRaise");
+                          method == "ClusterLevel" || (!has_token && method == "ClusterLevelRaise");
   if (is_allowed && caller.project().empty()) return absl::OkStatus();
   return MarkUnanswered(absl::UnavailableError(runs.message()));
 }

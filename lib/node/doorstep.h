@@ -4,6 +4,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -25,6 +26,10 @@ class Doorstep : public link::Connection::Handler {
     waiting_[key] = std::move(connection);
     return key->stream_handler();
   }
+  // Those that wait may have been sent a hello with the former disks.
+  void OnDisksChanged() {
+    for (const auto& [key, connection] : waiting_) outdated_.insert(key);
+  }
   void Stop() {
     for (auto& [key, connection] : waiting_) connection->Close();
   }
@@ -34,11 +39,15 @@ class Doorstep : public link::Connection::Handler {
     const auto it = waiting_.find(&connection);
     std::unique_ptr<link::Connection> taken = std::move(it->second);
     waiting_.erase(it);
+    outdated_.erase(&connection);
     return taken;
   }
   void OnReady(link::Connection& connection) override {
     if (connection.peer().is_client) {
       clients_.Adopt(Take(connection));
+    } else if (outdated_.contains(&connection)) {
+      connection.Close();  // The other node connects again.
+      services_.graveyard.Bury(Take(connection));
     } else {
       peers_.Adopt(Take(connection));
     }
@@ -56,6 +65,7 @@ class Doorstep : public link::Connection::Handler {
   Peers& peers_;
   // By address, but never iterated where order could be seen.
   std::map<link::Connection*, std::unique_ptr<link::Connection>> waiting_;
+  std::set<link::Connection*> outdated_;  // of those
 };
 
 }  // namespace storpool::node

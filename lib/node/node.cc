@@ -177,7 +177,9 @@ void Node::Impl::Drop(size_t place) {
     chains_.Remove(*former);
     scans_.Forget(former->id());
     // It may return on another reactor at once: peers must not take our promises for its own.
-    if (options_.siblings != nullptr) peers_.ConnectAnew();
+    if (options_.siblings == nullptr) return;
+    doorstep_.OnDisksChanged();
+    peers_.ConnectAnew();
   }
 }
 
@@ -208,6 +210,7 @@ void Node::Impl::Announce(DiskHost& disk) {
     });
   }
   // Others know its new life by our hello, metadata by our registration.
+  doorstep_.OnDisksChanged();
   peers_.ConnectAnew();
   metadata_.Register();
   if (starting_) Finish(absl::OkStatus());

@@ -12,7 +12,8 @@ constexpr int kLooksBetweenCommands = 10;
 RollbackOperator::RollbackOperator(SimMetadata& metadata) : metadata_(metadata) {
   const metadata::State& state = metadata.leader().state();
   for (const auto& [id, volume] : state.volumes()) {
-    if (!volume.deleted()) volumes_[id] = volume;
+    // A transient snapshot goes by itself, as when a move ends.
+    if (!volume.deleted() && !volume.transient()) volumes_[id] = volume;
   }
   for (const auto& [key, record] : state.attachments()) {
     if (!record.attachment().detaching()) attachments_.insert(key);
@@ -80,7 +81,7 @@ std::optional<metadata::Command> RollbackOperator::FixAttachments() const {
 std::optional<metadata::Command> RollbackOperator::FixVolumes() const {
   metadata::Command command;
   for (const auto& [id, volume] : metadata_.leader().state().volumes()) {
-    if (volume.deleted()) continue;
+    if (volume.deleted() || volume.transient()) continue;
     const std::string name = metadata::NameOf(volume);
     const auto wanted = volumes_.find(id);
     if (wanted == volumes_.end()) {

@@ -28,8 +28,9 @@ const Names kMethodsThatCannotSucceed = {
     "AuditList",  // The listeners answer it, not Admin.
 };
 const Names kKindsThatCannotOccur = {
-    "digest",   // Only a log that daemons share has one.
-    "staged/",  // These states fit into one command.
+    "digest",        // Only a log that daemons share has one.
+    "found_table/",  // Only the older path of a restore has these.
+    "staged/",       // These states fit into one command.
 };
 
 // What Restore changes, before any node has reported.
@@ -77,6 +78,7 @@ StoreComparison ComparisonAfterRestore() {
       {"volume/", {"next_generation"}, "likewise"},
       {"attachment/", {"attachment.generation", "attachment.floors"}, "likewise"},
       {"fill/", {"generation"}, "likewise"},
+      {"operation/", {}, "a change that has not been answered yet is given up"},
       {"cluster", {"expiry_held"}, "nothing expires until the operator confirms"},
       {"volume/", {"trash.held"}, "nothing is purged until the operator confirms"},
   });
@@ -180,7 +182,11 @@ struct Comparisons {
 void ExpectRestoreLosesNothing(HistoryCluster& cluster, const std::string& backup,
                                StoreComparison& comparison) {
   cluster.Repair();
-  cluster.Run(Duration::Seconds(2));  // Changes reach the disks within a second.
+  // Changes reach the disks within a second, and the leader goes on making some of its own.
+  for (uint64_t version = 0; version != cluster.fake().state().version();) {
+    version = cluster.fake().state().version();
+    cluster.Run(Duration::Seconds(2));
+  }
   const env::MemoryKeyValueStore newest = cluster.fake().store;
   cluster.RestoreFrom(backup);
   cluster.Run(Duration::Seconds(2));

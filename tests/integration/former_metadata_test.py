@@ -6,6 +6,7 @@ from tests.integration.fixture import VOLUME
 from tests.integration.offline import qemu_io
 from tests.integration.shared_metadata import SharedMetadataCluster
 from tests.monitoring.newcomer import Newcomer
+from tools.cluster import CommandFailed
 
 
 class FormerMetadataTest(unittest.TestCase):
@@ -40,13 +41,15 @@ class FormerMetadataTest(unittest.TestCase):
                 process.start()
         self.cluster.wait_services()
         self.cluster.ctl("placementGroup", "later", "create")
-        self.assertNotIn("later", self.cluster.ctl(f"--metadata={self.former}", "placementGroup",
-                                                   "list"))
+        for words in (["token", "list"], ["metadata", "backup", self.cluster.folder + "/backup"]):
+            with self.assertRaisesRegex(CommandFailed, "was given up"):
+                self.cluster.ctl(f"--metadata={self.former}", *words)
+        self.cluster.metadata_address = self.restored
         Newcomer(self.cluster).apply("former-metadata", "^keep this side")
         self.assert_serves_without(0)
 
     def test_the_former_one_can_be_kept(self):
-        Newcomer(self.cluster).apply("former-metadata", "keep the former side")
+        Newcomer(self.cluster).apply("metadata-given-up", "continue with this one")
         self.wait_for(self.restored, "metadata-given-up")
         self.assert_serves_without(1)
 

@@ -9,6 +9,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "lib/base/types.h"
@@ -37,5 +38,8 @@ class NameClaim {
   std::set<std::string> presences_;  // of the daemon on record
   Duration quiet_;                   // since the last new one, while the store answered
 };
+
+// Why the store has no record of this daemon; `tail` is what was found of the log's.
+absl::Status WhyUnknown(const std::vector<env::SharedStore::KeyValue>& tail, bool was_known);
 
 }  // namespace storpool::shared_log

@@ -34,21 +34,6 @@ env::SharedStore::Comparison Same(const std::string& key, const std::string& val
   return {key, value.empty() ? std::nullopt : std::optional<std::string>(value)};
 }
 
-// Why this daemon has no record in the store; `tail` is what was found of the log's.
-absl::Status WhyUnknown(const std::vector<env::SharedStore::KeyValue>& tail, bool was_known) {
-  if (tail.empty()) {
-    return absl::DataLossError(
-        "the store has no metadata log of this cluster: it was emptied, or is the wrong store. "
-        "Keep this directory: 'storpoolctl metadata restore FOLDER NEWFOLDER' recovers metadata "
-        "from it");
-  }
-  return absl::Status(
-      was_known ? absl::StatusCode::kFailedPrecondition : absl::StatusCode::kNotFound,
-      "this metadata daemon was removed ('metadata remove'), or metadata was restored without it: "
-      "to add it again, move its directory aside and run 'metadata add'; if its host was removed, "
-      "run 'cluster leave' there instead");
-}
-
 absl::Status NotKnown() {
   return absl::UnknownError("the outcome of the change is unknown: check before you retry");
 }

@@ -420,8 +420,15 @@ std::string HistoryCluster::RollBack() {
   fake_.StopLeader();
   fake_.store = store;
   fake_.medium = log;
+  // As if the copy on the disks had not got these changes yet.
+  if (random_.OneIn(1, 2)) {
+    for (FakeNode* node : nodes_) node->copies.clear();
+  }
   fake_.StartLeader();
   Administer();
+  fake_.node(1).Start();
+  Run(kTick);
+  Call("PlacementGroupUpdate", "name: 'restoring'").IgnoreError();
   Repair();
   return "";
 }
