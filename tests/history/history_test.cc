@@ -77,7 +77,7 @@ StoreComparison ComparisonAfterRestore() {
       {"client/", {"process", "floors"}, "all sessions begin anew"},
       {"volume/", {"next_generation"}, "likewise"},
       {"attachment/", {"attachment.generation", "attachment.floors"}, "likewise"},
-      {"fill/", {"generation"}, "likewise"},
+      {"fill/", {"generation", "client"}, "likewise"},
       {"operation/", {}, "a change that has not been answered yet is given up"},
       {"cluster", {"expiry_held"}, "nothing expires until the operator confirms"},
       {"volume/", {"trash.held"}, "nothing is purged until the operator confirms"},

@@ -9,7 +9,7 @@ import unittest
 
 from tests.docs import manual
 from tests.integration.fixture import VOLUME, OldLevelCluster, RunningCluster
-from tests.integration.offline import qemu_io
+from tests.integration.offline import qemu_io, wait_for_metadata_copy
 from tests.integration.shared_metadata import SharedMetadataCluster
 from tests.monitoring.newcomer import Newcomer
 
@@ -32,18 +32,6 @@ def each_chunk(cluster, verb, volume, pattern):
 
 def findings(cluster):
     return {one["kind"]: one["severity"] for one in cluster.ctl_json("explain")}
-
-
-def wait_for_metadata_copy(cluster):
-    """Until a disk has the current state, which a group with a unique name marks."""
-    mark = "mark" + os.urandom(8).hex()
-    run(cluster, f"placementGroup {mark} create")
-
-    def is_on_disk():
-        with open(cluster.nodes[1].disks[0], "rb") as disk:
-            return any(mark.encode() in part for part in iter(lambda: disk.read(8 << 20), b""))
-
-    cluster.wait("the metadata copy is on a disk", is_on_disk, poll_s=1)
 
 
 @contextlib.contextmanager

@@ -1,5 +1,6 @@
 """A block changes on one mirror together with its checksums, as after a memory error."""
 import contextlib
+import itertools
 import os
 import pathlib
 import shlex
@@ -27,7 +28,7 @@ def crc_change(delta):
 
 
 def corrupt_disk_101(cluster):
-    """The only block of the volume has its checksum near the end of the only index page, among
+    """The only block of the volume has its checksum near the end of an index page, among
     those of the metadata copy."""
     qemu_io(cluster, VOLUME, "write -P 7 0 4k")
     # The tail is sure to know that the write is committed; the others once a new epoch has begun.
@@ -35,22 +36,22 @@ def corrupt_disk_101(cluster):
 
     def corrupt():
         file = DiskFile(cluster.nodes[1].disks[0])
-        table = [r for b in file.batches for r in b["records"] if r["kind"] == "table"][-1]
+        tables = [r for b in file.batches for r in b["records"] if r["kind"] == "table"]
         file.rot(file.place(0))
         change = crc_change(b"\1" + bytes(BLOCK - 1))
 
-        def toggle(behind):
+        def toggle(table, behind):
             body = bytes(PAGE - 8 - behind) + change + bytes(behind)
             delta = crc_change(body) + body
             for at in (table["payload"] + PAGE, table["payload"] + 2 * PAGE):  # and its parity
                 old = file.read(at, PAGE)
                 file.write(at, bytes(a ^ b for a, b in zip(old, delta, strict=True)))
 
-        for behind in range(0, 1024, 4):
-            toggle(behind)
+        for behind, table in itertools.product(range(0, 256, 4), tables):
+            toggle(table, behind)
             with contextlib.suppress(AssertionError):
                 return storpool_disk("verify", file.path)
-            toggle(behind)
+            toggle(table, behind)
         raise AssertionError("no checksum in the index is that of the block")
 
     restart_node(cluster, 1, corrupt)

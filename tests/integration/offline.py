@@ -21,6 +21,18 @@ def qemu_io(cluster, volume, *commands):
                    stdout=subprocess.DEVNULL)
 
 
+def wait_for_metadata_copy(cluster):
+    """Until a disk has the current state, which a group with a unique name marks."""
+    mark = "mark" + os.urandom(8).hex()
+    cluster.ctl("placementGroup", mark, "create")
+
+    def is_on_disk():
+        with open(cluster.nodes[1].disks[0], "rb") as disk:
+            return any(mark.encode() in part for part in iter(lambda: disk.read(8 << 20), b""))
+
+    cluster.wait("the metadata copy is on a disk", is_on_disk, poll_s=1)
+
+
 class DiskFile:
     """Of a disk that nobody writes to. Offsets are those of one volume that has no snapshot."""
 

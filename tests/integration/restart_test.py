@@ -17,6 +17,7 @@ from tests.integration.fixture import (
     wait_for_line,
     wait_for_writes,
 )
+from tests.integration.offline import wait_for_metadata_copy
 from tests.integration.stamps import StampWriter
 
 CLIENT_KILLS = 3 if LONG else 1
@@ -149,6 +150,7 @@ class RestartTest(unittest.TestCase):
                 cluster.ctl("volume", VOLUME, "snapshot", name)
             wait_for_writes(cluster, writer)
 
+            wait_for_metadata_copy(cluster)
             cluster.metadata.kill()
             os.rename(folder, lost)
             os.makedirs(folder)

@@ -15,6 +15,7 @@
 #include "lib/api/reconnects.h"
 #include "lib/backup/admin/calls.h"
 #include "lib/base/check.h"
+#include "lib/metadata/state/volumes/lines.h"
 
 namespace storpool::api {
 namespace {
@@ -414,8 +415,10 @@ std::string HistoryCluster::RollBack() {
   const env::MemoryLogMedium log = fake_.medium;
   const std::string name = absl::StrCat("'undone", log.last_index, "'");
   Call("TemplateCreate", "replication: 2 name: " + name).IgnoreError();
-  Call("VolumeCreate", absl::StrCat("size_bytes: 4096 name: ", name, " template_name: ", name))
-      .IgnoreError();
+  Call("VolumeCreate", "size_bytes: 4096 template_name: 't' name: " + name).IgnoreError();
+  if (const auto made = state().FindVolume(absl::StrCat("undone", log.last_index)); made.ok()) {
+    fake_.node(1).lines[made->lineage()] = metadata::WholeLine(state(), made->lineage());
+  }
   Run(Duration::Seconds(2));
   fake_.StopLeader();
   fake_.store = store;
