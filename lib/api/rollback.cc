@@ -39,7 +39,8 @@ void Admin::Call(const RollbackConfirmRequest& request, Done<ChangeAnswer> done)
   }
   const bool was_unverified = leader_.restored_security().is_unverified();
   leader_.restored_security().Confirm();
-  if (was_unverified && !state().cluster().has_rollback() && !state().cluster().expiry_held()) {
+  if (was_unverified && !state().cluster().has_rollback() && !state().cluster().expiry_held() &&
+      !state().cluster().security_unverified()) {
     ChangeAnswer answer;
     answer.set_generation(generation());
     return done(std::move(answer));

@@ -161,7 +161,8 @@ health::Findings Admin::OfStandbys(const MetadataStatusAnswer& status) const {
       .Until("three daemons vote, which normally takes seconds")
       .Remedy("wait", {remedy::Do::WAIT, "storpoolctl metadata status"});
   for (const std::string& host : hosts) {
-    remedy::Steps steps = health::WhileStopped({"mv -T METADATA_FOLDER METADATA_FOLDER.former"});
+    remedy::Steps steps =
+        health::WhileStopped({"mv -T --backup=numbered METADATA_FOLDER METADATA_FOLDER.former"});
     steps.insert(steps.begin(), remedy::Step(remedy::Do::READ_LOG, {remedy::kMetadata}));
     draft.Remedy("see {}; move a directory from before a restore aside", steps, "host " + host);
   }

@@ -53,7 +53,8 @@ void AddGivenUp(const metadata::State& state, const MetadataSide& successor,
       .Remedy(
           "if the restored one runs, stop all daemons of this metadata and move their directories "
           "aside; 'explain' at the restored one shows the rest",
-          {{Do::STOP, {remedy::kMetadata}}, {"mv -T $0 $0.former", path}}, machine)
+          {{Do::STOP, {remedy::kMetadata}}, {"mv -T --backup=numbered $0 $0.former", path}},
+          machine)
       .Remedy(
           "or continue with this one, and give up the configuration of the restored one, and the "
           "writes that only its nodes have",

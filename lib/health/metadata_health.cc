@@ -104,7 +104,7 @@ std::vector<Finding::Remedy> RemediesForDivergence(const std::string& address,
                        "host that was set up by hand)",
                        {{"storpoolctl metadata remove $0 force", address},
                         {Do::STOP, {remedy::kMetadata}},
-                        {"mv -T $0 $0.old", path},
+                        {"mv -T --backup=numbered $0 $0.old", path},
                         {Do::START, {remedy::kMetadata}}},
                        machine),
           remedy::Make("or stop all other metadata daemons, and continue from this one alone",
@@ -154,7 +154,7 @@ remedy::Steps WhileStopped(remedy::Steps steps) {
 }
 
 remedy::Steps RestoreSteps(const std::string& folder) {
-  return {{"mv -T $0 $0.old", folder},
+  return {{"mv -T --backup=numbered $0 $0.old", folder},
           {"storpoolctl metadata restore $0.old $0", folder},
           {"chown -R --reference=$0.old $0", folder}};
 }

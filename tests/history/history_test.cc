@@ -38,7 +38,8 @@ StoreComparison ComparisonAcrossJumps() {
   return StoreComparison({
       {"applied", {}, "the log begins anew"},
       {"cluster",
-       {"restoring", "restore_waits_for", "restored_version", "rescans", "history_due", "rollback"},
+       {"restoring", "restore_waits_for", "restored_version", "rescans", "history_due", "rollback",
+        "copies_checked"},
        "restore mode begins"},
       {"cluster",
        {"version_base", "next_volume", "next_lineage", "lost_lineages", "layers_above",
@@ -182,6 +183,7 @@ struct Comparisons {
 void ExpectRestoreLosesNothing(HistoryCluster& cluster, const std::string& backup,
                                StoreComparison& comparison) {
   cluster.Repair();
+  cluster.RestartNodes();  // As after the restore: a disk that was forgotten meanwhile is added.
   // Changes reach the disks within a second, and the leader goes on making some of its own.
   for (uint64_t version = 0; version != cluster.fake().state().version();) {
     version = cluster.fake().state().version();

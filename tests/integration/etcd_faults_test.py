@@ -126,9 +126,9 @@ class EtcdFaultsTest(unittest.TestCase):
         shutil.copytree(folder, folder + ".image", ignore=shutil.ignore_patterns("*.sock*"))
         reverted.start()
         cluster.change("lost")
-        cluster.wait("it has the change", lambda: len({
-            one["applied"] for one in cluster.ctl_json("metadata", "status")["daemons"]
-            if one["status"] in ("leads", "follows")}) == 1)
+        cluster.wait("it has the change", lambda: not any(
+            one["commandsBehind"] for one in cluster.ctl_json("metadata", "status")["daemons"]
+            if one["address"] == cluster.addresses[ahead.number]))
         ahead.stop()
         reverted.stop()
         shutil.rmtree(folder)

@@ -202,6 +202,12 @@ TEST_F(StatusTest, TokensThatNoDiskCanVouchForAreCriticalUntilConfirmed) {
   EXPECT_TRUE(is_unverified());
   cluster.RestartLeader();
   EXPECT_TRUE(is_unverified());
+  // Another daemon, whose restore finds every copy.
+  for (uint32_t node = 1; node <= 3; ++node) cluster.node(node).Start();
+  cluster.Run(Duration::Seconds(3));
+  cluster.RestoreFrom(cluster.TakeBackup());
+  for (uint32_t node = 1; node <= 3; ++node) cluster.node(node).Start();
+  EXPECT_TRUE(is_unverified());
   EXPECT_TRUE(Call<ChangeAnswer>(RollbackConfirmRequest()).ok());
   EXPECT_FALSE(is_unverified());
 }

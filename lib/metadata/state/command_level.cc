@@ -125,7 +125,8 @@ uint32_t LevelOfFields(const Command& command) {
         command.change_project().create().settings().has_metadata_budget_bytes() ||
             command.change_project().update().settings().has_metadata_budget_bytes() ||
             command.update_settings().has_shared_metadata_budget_bytes());
-  needs(model::kWholeCopyLevel, command.change_project().restored().has_iscsi());
+  needs(model::kWholeCopyLevel,
+        command.change_project().restored().has_iscsi() || command.lines_found().copies_checked());
   needs(model::kRestrictedHostsLevel, command.client_joined().serial() != 0);
   needs(model::kRunnersLevel,
         command.node_joined().has_runner() || command.client_joined().has_runner());

@@ -65,7 +65,7 @@ absl::Status CheckNotMoved(const std::string& folder, const MetadataLogFile& fil
   const bool others_have_quorum = file.etcd.members.size() >= (file.enters ? 1u : 3u);
   const remedy::Steps rejoin = {{"storpoolctl metadata remove $0 force", file.daemon},
                                 "storpoolctl metadata add",
-                                {"mv -T $0 $0.old", folder},
+                                {"mv -T --backup=numbered $0 $0.old", folder},
                                 {"storpoolctl metadata join TICKET folder $0", folder},
                                 {"chown -R --reference=$0.old $0", folder}};
   const remedy::Remedy renumber = remedy::Make(

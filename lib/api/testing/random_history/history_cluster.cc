@@ -350,6 +350,12 @@ void HistoryCluster::Repair() {
   Run(kTick);
 }
 
+void HistoryCluster::RestartNodes() {
+  for (metadata::FakeNode* node : nodes_) {
+    if (node->up() && node->registered) node->Start();
+  }
+}
+
 void HistoryCluster::RestoreFrom(const std::string& backup) {
   std::vector<FakePeer*> running(nodes_.begin(), nodes_.end());
   running.insert(running.end(), clients_.begin(), clients_.end());

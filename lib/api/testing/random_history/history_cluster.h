@@ -46,6 +46,7 @@ class HistoryCluster {
   // Replaces metadata's directory by this backup, and runs until restore mode has ended. The log
   // then begins at the restored state.
   void RestoreFrom(const std::string& backup);
+  void RestartNodes();  // those that are registered
 
   // Each of these returns, in text format, the fields of a request that now can succeed.
   std::string StopSpareClient();

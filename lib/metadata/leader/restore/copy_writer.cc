@@ -101,8 +101,16 @@ bool CopyWriter::NeedsNewExtent(const Source& source, const Goal& goal) const {
   if (!current_) return true;
   if (source.now < new_stream_at_) return false;
   const MetadataCopyExtent& extent = current_->head.newest();
-  return !fits(*current_) ||
+  return !fits(*current_) || current_->was_resealed ||
          extent.end_bytes() - extent.begin_bytes() > 2 * goal.size_bytes + kStreamSlackBytes;
+}
+
+// For a disk without room for a new stream.
+absl::Status CopyWriter::Reseal(const Source& source, Cursor& cursor) {
+  cursor.head.mutable_secrets()->Assign(source.secrets.begin(), source.secrets.end());
+  cursor.was_resealed = true;
+  return source.encoder.AppendSecrets(cursor.head.newest().scope(), source.state.store(),
+                                      cursor.unsent);
 }
 
 // Access records follow the last wider state in its stream. That keeps both, and needs no room for
@@ -177,10 +185,13 @@ std::optional<MetadataCopyOrder> CopyWriter::NextOrder(const Source& source, con
   absl::StatusOr<MetadataCopyOrder> order = MetadataCopyOrder();
   if (NeedsNewExtent(source, goal)) {
     if (const absl::Status begun = BeginExtent(source, goal); !begun.ok()) order = begun;
+  } else if (current_ && !next_ && !HasSecrets(current_->head, source.secrets)) {
+    if (const absl::Status sealed = Reseal(source, *current_); !sealed.ok()) order = sealed;
   }
   const uint64_t version = current_ ? current_->head.newest().version() : 0;
   // Changes that are sealed under other secrets would be of no use in this extent.
-  const bool has_changes = current_ && version < source.state.version() &&
+  const bool has_changes = current_ &&
+                           (version < source.state.version() || !current_->unsent.empty()) &&
                            (!next_ || HasSecrets(current_->head, source.secrets));
   if (order.ok() && current_ && has_changes &&
       (source.now >= changes_at_ || version < source.hurried_version)) {

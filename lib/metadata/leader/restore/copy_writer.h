@@ -57,11 +57,13 @@ class CopyWriter {
     ChangedKeys::Position read;  // the last key that is in `unsent` or on the disk
     uint64_t empty_at = 0;       // Records that were erased up to this version were never in it.
     std::string unsent;
+    bool was_resealed = false;  // Its earlier records are sealed under other secrets.
   };
 
   bool IsReady(Instant now);
   void ContinueStored(const Source& source);
   bool NeedsNewExtent(const Source& source, const Goal& goal) const;
+  absl::Status Reseal(const Source& source, Cursor& cursor);
   absl::Status BeginExtent(const Source& source, const Goal& goal);
   absl::StatusOr<MetadataCopyOrder> Fill(const Source& source, Cursor& cursor, size_t size_bytes);
   void Fail(const std::string& why, Instant until);

@@ -14,6 +14,7 @@
 #include "lib/metadata/state/restore/found_lines.h"
 #include "lib/metadata/state/restore/metadata_copy.h"
 #include "lib/metadata/state/restore/restoring.h"
+#include "lib/model/cluster_level.h"
 #include "lib/model/metadata_copy.h"
 
 namespace storpool::metadata {
@@ -138,6 +139,8 @@ void Restoration::Tick(Instant now) {
   for (const uint32_t node : std::exchange(have_spoken_, {})) {
     Command command;
     command.mutable_lines_found()->set_node(node);
+    command.mutable_lines_found()->set_copies_checked(
+        state_.cluster_level() >= model::kWholeCopyLevel && security_.have_most_copies());
     context_.propose(std::move(command), [](absl::StatusOr<CommandResult>) {});
   }
 }

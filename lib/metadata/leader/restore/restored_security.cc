@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "lib/metadata/state/restore/restoring.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
@@ -97,10 +98,12 @@ void RestoredSecurity::Propose() {
 
 void RestoredSecurity::OnRestoreEnds() {
   const State& state = context_.state;
-  const bool may_have_changed =
-      !state.records().tokens.all().empty() ||
-      (state.cluster().locked() && state.cluster_level() >= model::kKeysLevel);
-  if (2 * with_copy_.size() <= nodes_ && may_have_changed) SetUnverified(true);
+  if (state.cluster_level() >= model::kWholeCopyLevel) return;  // The state records it.
+  if (!have_most_copies() && HasAccessRules(state)) SetUnverified(true);
+}
+
+bool RestoredSecurity::is_unverified() const {
+  return is_unverified_ || context_.state.cluster().security_unverified();
 }
 
 // A store that cannot be written ends the daemon by itself.

@@ -29,14 +29,15 @@ class RestoredSecurity {
 
   void OnRestoreBegins();
   void OnCopy(uint32_t node) { with_copy_.insert(node); }
+  bool have_most_copies() const { return 2 * with_copy_.size() > nodes_; }
   void Reach(SecurityOfCopy wanted);
   // Restore mode must not end meanwhile.
   bool is_busy() const { return proposed_ > 0; }
   void OnRestoreEnds();
 
   // Half of the nodes or more have shown no copy, so changes of security may have been undone. It
-  // lasts until Confirm.
-  bool is_unverified() const { return is_unverified_; }
+  // lasts until the operator confirms; Confirm ends what this daemon has noted below level 6.
+  bool is_unverified() const;
   void Confirm() { SetUnverified(false); }
 
  private:

@@ -172,6 +172,22 @@ TEST_F(WholeCopyTest, SecretsAreSealedAndFollowARotation) {
   EXPECT_TRUE(loaded.FindVolume("v").ok());
 }
 
+TEST_F(WholeCopyTest, AFullDiskFollowsARotationAndDropsTheOldSealsWhenItHasRoom) {
+  AddInitiator();
+  Pass();
+  for (const uint32_t id : {1, 2, 3}) cluster.node(id).is_full = true;
+  const uint64_t stream = CopyOf(1).stored.stream();
+  const ClusterKey second{SecretKey("second"), 2};
+  keys = {second};
+  Pass();
+  EXPECT_EQ(cluster.leader().metadata_copies().SpreadOf(state().version()).have, 3u);
+  EXPECT_THAT(RebuildFrom(1, {second}).missing, IsEmpty());
+  ExpectWholeOn(1);
+  cluster.node(1).is_full = false;
+  cluster.Run(Duration::Seconds(35));
+  EXPECT_NE(CopyOf(1).stored.stream(), stream);
+}
+
 TEST_F(WholeCopyTest, ARestoreTakesTheNewestCopyAndRepeatsTheOperatorsCommands) {
   ASSERT_TRUE(cluster.CreateVolume("w").ok());
   Pass();

@@ -127,6 +127,11 @@ absl::Status Apply(Records& r, const LinesFound& c, Outcome& out) {
       r.lost_lines.Put(line.lineage(), line);
     }
   }
+  if (c.copies_checked() && !r.cluster.copies_checked()) {
+    ClusterRecord cluster = r.cluster;
+    cluster.set_copies_checked(true);
+    PutCluster(r, cluster);
+  }
   if (!c.more()) NoLongerAwait(r, c.node(), out);
   out.result.set_changed(true);
   return absl::OkStatus();

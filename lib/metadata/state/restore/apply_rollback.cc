@@ -58,10 +58,13 @@ absl::Status Apply(Records& r, const BeginRestore& c, Outcome& out) {
 }
 
 absl::Status Apply(Records& r, const RollbackConfirmRequest&, Outcome& out) {
-  if (!r.cluster.has_rollback() && !r.cluster.expiry_held()) return absl::OkStatus();
+  if (!r.cluster.has_rollback() && !r.cluster.expiry_held() && !r.cluster.security_unverified()) {
+    return absl::OkStatus();
+  }
   ClusterRecord cluster = r.cluster;
   cluster.clear_rollback();
   cluster.clear_expiry_held();
+  cluster.clear_security_unverified();
   PutCluster(r, cluster);
   BumpGeneration(r, out);
   return absl::OkStatus();

@@ -178,6 +178,21 @@ void CopyEncoder::Append(CopyScope scope, const std::string& key, std::optional<
   AppendCopyRecord(record, stream);
 }
 
+absl::Status CopyEncoder::AppendSecrets(CopyScope scope, const env::KeyValueStore& store,
+                                        std::string& stream) const {
+  const auto append = [&](std::string_view key, std::string_view value) {
+    Append(scope, std::string(key), std::string(value), stream);
+    return true;
+  };
+  absl::Status status = store.Scan(kClusterKey, append);
+  for (const AnyCollection* one : records_.collections.all) {
+    if (CanHoldSecret(*PrototypeOfKey(records_, one->prefix()))) {
+      status.Update(store.Scan(one->prefix(), append));
+    }
+  }
+  return status;
+}
+
 void CopyEncoder::SealSecrets(const Message& prototype, CopyRecord& record) const {
   const std::unique_ptr<Message> message(prototype.New());
   SP_CHECK(message->ParseFromString(record.value()));  // The state has made or loaded it.

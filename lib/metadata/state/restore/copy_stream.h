@@ -35,6 +35,9 @@ class CopyEncoder {
   // Appends nothing for what is outside the scope. No value: the record was erased.
   void Append(CopyScope scope, const std::string& key, std::optional<std::string> value,
               std::string& stream) const;
+  // Every record that can hold a secret.
+  absl::Status AppendSecrets(CopyScope scope, const env::KeyValueStore& store,
+                             std::string& stream) const;
 
  private:
   void SealSecrets(const google::protobuf::Message& prototype, CopyRecord& record) const;

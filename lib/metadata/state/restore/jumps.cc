@@ -20,6 +20,7 @@ void Jump(ClusterRecord& cluster) {
   cluster.set_next_template(cluster.next_template() + kTableJump);
   cluster.set_version_base(cluster.version_base() + kIdJump);
   cluster.clear_rescans();
+  cluster.clear_copies_checked();
   if (cluster.min_generation() != 0) {
     cluster.set_min_generation(cluster.min_generation() + kGenerationJump);
   }

@@ -126,6 +126,10 @@ absl::Status CheckNotRestoring(const Records& r) {
                    " to register; use 'service node ID forget' if a node is permanently lost"));
 }
 
+bool HasAccessRules(const Records& r) {
+  return !r.tokens.all().empty() || (r.cluster.locked() && ClusterLevel(r) >= model::kKeysLevel);
+}
+
 // Restoring is over once every known node has said what it knows, or is forgotten.
 void NoLongerAwait(Records& r, uint32_t node, Outcome& out) {
   if (!r.cluster.restoring()) return;
@@ -152,6 +156,10 @@ void NoLongerAwait(Records& r, uint32_t node, Outcome& out) {
     cluster.set_expiry_held(true);
   }
   cluster.clear_rescans();
+  if (ClusterLevel(r) >= model::kWholeCopyLevel && !cluster.copies_checked() && HasAccessRules(r)) {
+    cluster.set_security_unverified(true);
+  }
+  cluster.clear_copies_checked();
   PutCluster(r, cluster);
   r.staged.Clear();
   r.to_repeat.Clear();

@@ -19,4 +19,7 @@ absl::Status CheckNotRestoring(const Records& r);
 absl::Status CheckRestored(const Records& r, const Command& command);
 void NoLongerAwait(Records& r, uint32_t node, Outcome& out);
 
+// Whether a restore could undo a withdrawal of access.
+bool HasAccessRules(const Records& r);
+
 }  // namespace storpool::metadata
