@@ -62,6 +62,7 @@ bool FollowedHistory::Follow(const MetadataSide& side) {
   if (kinship == Kinship::kRival) history_.Clear();
   TakeLater(history_, side.history());
   version_ = side.version();
+  has_leader_ = true;
   model::HistoryNote note = note_;
   note.id = history_.id();
   note.replaced.assign(history_.replaced().begin(), history_.replaced().end());
@@ -101,10 +102,9 @@ ToMetadata FollowedHistory::Visit() const {
 }
 
 std::optional<ToMetadata> FollowedHistory::OnVisited(const std::string& address,
-                                                     MetadataSide side) {
+                                                     MetadataSide side) const {
   if (side.history().id() == history_.id()) return std::nullopt;
   side.set_address(address);
-  NoteMet(side);
   ToMetadata message;
   *message.mutable_met() = std::move(side);
   return message;

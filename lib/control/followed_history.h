@@ -25,14 +25,17 @@ class FollowedHistory {
   void Complete(Register& hello);
   // False: the daemon at `address` must be left, and the message dropped.
   bool OnMessage(const std::string& address, const FromMetadata& message);
+  void OnLinkDown() { has_leader_ = false; }
   // Of the leader that is followed, then of its other daemons.
   void OnAddresses(const std::vector<std::string>& addresses);
 
   // Where another history may run. Empty until the cluster was restored.
   std::vector<std::string> AddressesToVisit(const std::vector<std::string>& configured) const;
+  // A visit says that the own history runs, so it is made only while its leader is connected.
+  bool has_leader() const { return has_leader_; }
   ToMetadata Visit() const;
   // What the own leader has to hear of the answer to a visit, if anything.
-  std::optional<ToMetadata> OnVisited(const std::string& address, MetadataSide side);
+  std::optional<ToMetadata> OnVisited(const std::string& address, MetadataSide side) const;
 
  private:
   bool Follow(const MetadataSide& side);
@@ -45,7 +48,8 @@ class FollowedHistory {
   MetadataVisit visit_;            // without `side`
   uint64_t version_ = 0;           // of the state that is followed; only its jumps matter
   std::vector<MetadataSide> met_;  // since the last registration
-  bool has_histories_ = false;     // by the cluster's feature level
+  bool has_leader_ = false;
+  bool has_histories_ = false;  // by the cluster's feature level
 };
 
 }  // namespace storpool::control

@@ -174,7 +174,7 @@ class ControlLink::Visitor final : private control::MetadataLink::Handler, priva
 
  private:
   void OnLinkUp() override {
-    link_.Send(owner_.history_.Visit());
+    if (owner_.history_.has_leader()) link_.Send(owner_.history_.Visit());
     link_.silences_ = 0;  // A released leader does not answer.
     link_.silence_.StartIn(kSilence);
   }
@@ -356,6 +356,7 @@ void ControlLink::OnDown(uint64_t call, const absl::Status& reason) {
   call_.reset();
   silence_.Stop();
   const absl::Status why = left_for_.empty() ? reason : absl::UnavailableError(left_for_);
+  history_.OnLinkDown();
   if (leads_) {
     search_.OnLost(reactor_.Now());
     log_.Log(env::LogLevel::kWarning, "metadata link",

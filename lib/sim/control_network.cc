@@ -135,7 +135,7 @@ class ControlNetwork::Link final : public control::MetadataLink {
     visit_.StartIn(kVisitEvery);
     const std::vector<std::string> hosts = history_.AddressesToVisit(network_.metadata_hosts_);
     visitor_.reset();
-    if (hosts.empty()) return;
+    if (hosts.empty() || !history_.has_leader()) return;
     const auto place = network_.metadata_.find(hosts[visits_++ % hosts.size()]);
     if (place == network_.metadata_.end() || network_.IsCut(host_, place->first)) return;
     visitor_ = std::make_unique<Link>(network_, network_.next_link_++, reactor_, host_);
@@ -191,6 +191,7 @@ class ControlNetwork::Link final : public control::MetadataLink {
   }
   void Down() {
     if (owner_ != nullptr) return;
+    history_.OnLinkDown();
     silence_.Stop();
     const bool was_up = std::exchange(up_, false);
     retry_.StartIn(std::exchange(was_refused_, false) ? kPauseAfterRefusal : kConnectAgain);

@@ -162,6 +162,8 @@ absl::Status CheckLeader(Cluster& cluster) {
   if (leader.empty() || MachineOf(cluster.options().layout, leader) != kWitnessHost) {
     return absl::OkStatus();
   }
+  // Here a restore begins a log with all daemons at once, and any may take its first term.
+  if (cluster.metadata().leader().state().cluster().restoring()) return absl::OkStatus();
   return absl::InternalError("6.19: the witness leads");
 }
 

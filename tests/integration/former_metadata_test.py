@@ -48,6 +48,15 @@ class FormerMetadataTest(unittest.TestCase):
         Newcomer(self.cluster).apply("former-metadata", "^keep this side")
         self.assert_serves_without(0)
 
+    def test_a_second_restore_at_another_address_replaces_the_first(self):
+        cluster = self.cluster
+        for daemon in cluster.all_metadata():
+            daemon.kill()
+        cluster.ctl("metadata", "restore", cluster.folder_of(0), cluster.folder_of(2))
+        cluster.start_further_daemon(2)
+        cluster.wait("it is healthy", lambda: cluster.status()["healthy"])
+        qemu_io(cluster, VOLUME, "read -P 2 4k 4k")
+
     def test_the_former_one_can_be_kept(self):
         Newcomer(self.cluster).apply("metadata-given-up", "continue with this one")
         self.wait_for(self.restored, "metadata-given-up")
