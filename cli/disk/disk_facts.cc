@@ -8,6 +8,7 @@
 #include "cli/disk/session.h"
 #include "cli/output/table.h"
 #include "lib/base/size.h"
+#include "lib/chunkstore/copy_layout.h"
 #include "lib/offline/verify.h"
 
 namespace storpool::cli {
@@ -47,7 +48,7 @@ DiskExit ShowOne(DiskSession& session, offline::OfflineDisk& disk) {
   if (recovered.ok()) {
     const chunkstore::StoreUsage usage = disk.store().usage();
     add("usable", usage.usable_bytes, true);
-    add("stored", usage.stored_bytes, true);
+    add("stored", chunkstore::StoredVolumeBytes(disk.store()), true);
     add("chunks", usage.chunks);
     add("chains", disk.chains().size());
     add("damaged", disk.store().damaged());

@@ -33,6 +33,7 @@ void Rollbacks::UseBackups() {
 }
 
 absl::Status Rollbacks::RunFor(Duration time, const OtherFaults& faults) {
+  end_rotations_ = faults.end_rotations;
   const Duration part = time / (kRollbacksPerRun + 1);
   SP_RETURN_IF_ERROR(ChangeTokens());
   for (int round = 0; round < kRollbacksPerRun; ++round) {
@@ -182,6 +183,8 @@ absl::Status Rollbacks::CheckTokens() {
 }
 
 absl::Status Rollbacks::RollBackNode() {
+  // Each rotation ends all connections, which would restart its long resync every few seconds.
+  if (cluster_.options().keyrings) SP_RETURN_IF_ERROR(end_rotations_());
   SP_RETURN_IF_ERROR(AwaitWitnesses());
   cluster_.site().log.Add("rollbacks", "rolls " + node_.host() + " back");
   cluster_.Silence(node_.host(), true);

@@ -25,6 +25,7 @@ class Rollbacks {
   struct OtherFaults {
     std::function<void(Duration)> run_for;
     std::function<void()> heal;
+    std::function<absl::Status()> end_rotations;
   };
 
   Rollbacks(Cluster& cluster, Watch& watch, ErasureChecker& erasures, uint64_t seed);
@@ -67,6 +68,7 @@ class Rollbacks {
   Random random_;
   SimNode& node_;
   std::vector<SimNode::DiskHere> node_image_;
+  std::function<absl::Status()> end_rotations_;
   std::string backup_;
   bool is_image_given_up_ = false;  // Its log was replaced by a restore.
   RestoreChecker restores_{cluster_.metadata()};

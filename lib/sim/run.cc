@@ -146,7 +146,8 @@ absl::Status OneRun::RunFaults() {
     SP_RETURN_IF_ERROR(keys_.FinishRotations());
   }
   if (Has(kTokens)) rollbacks_.UseTokens();
-  return rollbacks_.RunFor(options_.load_time, {run_for, heal});
+  return rollbacks_.RunFor(options_.load_time,
+                           {run_for, heal, [this] { return keys_.FinishRotations(); }});
 }
 
 absl::Status OneRun::Named(const std::string& step, const absl::Status& status) {

@@ -111,6 +111,7 @@ class DiskFile:
 
 def write_patterns(cluster, volume):
     """What damage is done to; the last one is the last of all in the log."""
+    wait_for_metadata_copy(cluster)
     qemu_io(cluster, volume, "write -P 1 0 8M", *(f"write -P {n} {n}M 4k" for n in range(40, 48)),
             "write -P 99 42M 4k", "write -P 50 50M 4k")
 

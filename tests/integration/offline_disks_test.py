@@ -103,7 +103,9 @@ class OfflineDisksTest(unittest.TestCase):
     def test_verify_says_each_kind_of_damage_and_where_it_is(self):
         def found(path):
             said = storpool_disk("verify", path, code=3)
-            return sorted((one["damage"], one["offset"]) for one in said if "damage" in one)
+            # A damaged record may also hide the metadata copy, if that was written after it.
+            return sorted((one["damage"], one["offset"]) for one in said
+                          if "damage" in one and "metadata copy" not in one["text"])
 
         with RunningCluster(size_mib=64, disk_size="256M") as cluster:
             write_patterns(cluster, VOLUME)

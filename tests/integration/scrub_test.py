@@ -3,6 +3,7 @@ import unittest
 
 from tests.integration.fixture import MIB, VOLUME, RunningCluster
 from tests.integration.offline import (
+    FIRST_COPY_LINEAGE,
     READ_PATTERNS,
     DiskFile,
     damage_blocks,
@@ -28,7 +29,8 @@ def scrub(cluster, disk):
 
 def entries_of(file):
     return {(r["chunk"], r["first"] + i, r["version"]) for batch in file.batches
-            for r in batch["records"] if r["kind"] == "entry" for i in range(r["blocks"])}
+            for r in batch["records"] if r["kind"] == "entry" and r["lineage"] < FIRST_COPY_LINEAGE
+            for i in range(r["blocks"])}
 
 
 class ScrubTest(unittest.TestCase):

@@ -48,15 +48,19 @@ env::SharedStore::Transaction NameClaim::Report(uint64_t nonce) const {
           {}};
 }
 
-absl::Status WhyUnknown(const std::vector<env::SharedStore::KeyValue>& tail, bool was_known) {
+absl::Status WhyUnknown(const std::vector<env::SharedStore::KeyValue>& tail, uint64_t applied) {
   if (tail.empty()) {
     return absl::DataLossError(
         "the store has no metadata log of this cluster: it was emptied, or is the wrong store. "
         "Keep this directory: 'storpoolctl metadata restore FOLDER NEWFOLDER' recovers metadata "
         "from it");
   }
-  return absl::Status(
-      was_known ? absl::StatusCode::kFailedPrecondition : absl::StatusCode::kNotFound,
+  if (metadata::LogTail end; end.ParseFromString(tail.front().value) && end.index() < applied) {
+    return absl::NotFoundError(
+        "metadata was restored without this daemon, whose directory is of the former metadata: "
+        "stop it and move the directory aside; 'explain' shows how to add a daemon");
+  }
+  return absl::FailedPreconditionError(
       "this metadata daemon was removed ('metadata remove'), or metadata was restored without it: "
       "to add it again, move its directory aside and run 'metadata add'; if its host was removed, "
       "run 'cluster leave' there instead");

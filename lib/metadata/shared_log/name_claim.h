@@ -40,6 +40,6 @@ class NameClaim {
 };
 
 // Why the store has no record of this daemon; `tail` is what was found of the log's.
-absl::Status WhyUnknown(const std::vector<env::SharedStore::KeyValue>& tail, bool was_known);
+absl::Status WhyUnknown(const std::vector<env::SharedStore::KeyValue>& tail, uint64_t applied);
 
 }  // namespace storpool::shared_log

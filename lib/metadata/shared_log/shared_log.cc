@@ -272,7 +272,7 @@ void SharedLog::OnTaken(absl::StatusOr<Result> result) {
   if (!result.ok() || !result->held || !subscribed_) {  // or a gap was found meanwhile
     role_ = Role::kFollows;
     if (result.ok() && !result->held && result->found.at(0).empty()) {
-      return Halt(WhyUnknown(result->found.at(1), recorded_.has_value()));
+      return Halt(WhyUnknown(result->found.at(1), position_.index));
     }
     return look_.StartIn(result.ok() ? Duration() : options_.retry);
   }
@@ -426,7 +426,7 @@ void SharedLog::SendRecord() {
 void SharedLog::OnRecorded(absl::StatusOr<Result> result) {
   const Position sent = std::exchange(recording_, std::nullopt).value_or(Position());
   if (!result.ok()) return record_.StartIn(options_.retry);
-  if (!result->held) return Halt(WhyUnknown(result->found.at(0), recorded_.has_value()));
+  if (!result->held) return Halt(WhyUnknown(result->found.at(0), position_.index));
   joins_ = false;
   if (!presence_.active()) RenewPresence();
   if (!std::exchange(recorded_, sent)) Look();
@@ -447,7 +447,7 @@ void SharedLog::RenewPresence() {
 
 void SharedLog::OnPresenceRenewed(absl::StatusOr<Result> result) {
   if (!result.ok()) return;  // it is quiet until the next time
-  if (!result->held) return Halt(WhyUnknown(result->found.at(0), recorded_.has_value()));
+  if (!result->held) return Halt(WhyUnknown(result->found.at(0), position_.index));
   roster_.OnRecords(reactor_.Now(), position_.index, *result);
 }
 

@@ -58,8 +58,8 @@ class SharedLog final : public env::ReplicatedLog {
     std::function<void(const Leader&)> on_leader;
     // Once: this daemon was removed or is a duplicate, its history is not that of the store, or
     // what is there cannot be read. From then on it neither leads nor follows. kAborted says that
-    // its log has diverged, which it goes on telling the others, and kNotFound that the store did
-    // not know it at its start.
+    // its log has diverged, which it goes on telling the others, and kNotFound that the store has
+    // a shorter log, which does not know it.
     std::function<void(const absl::Status& why)> on_halt;
     // Asked now and then, for the other daemons to know.
     std::function<Roster::Condition()> condition = [] { return Roster::Condition(); };
