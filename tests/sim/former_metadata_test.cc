@@ -158,11 +158,12 @@ TEST_F(FormerMetadataTest, ANodeThatHasFreedAVolumeOrSnapshotStaysOut) {
   scene_.Run(20);
   EXPECT_FALSE(IsUp(1));
   EXPECT_FALSE(HasFinding("node-down"));
-  EXPECT_THAT(scene_.FindingOf("node-kept-out").value().cause(),
+  EXPECT_THAT(scene_.FindingOf("node-kept-out").value_or(Finding()).cause(),
               HasSubstr("freed volume gone, snapshot s"));
 
   Delete("gone", /*snapshot=*/false);
-  EXPECT_THAT(scene_.FindingOf("node-kept-out").value().cause(), HasSubstr("freed snapshot s"));
+  EXPECT_THAT(scene_.FindingOf("node-kept-out").value_or(Finding()).cause(),
+              HasSubstr("freed snapshot s"));
   scene_.Stop({1});
   scene_.ReplaceDrive(1);
   scene_.Start({1});
@@ -174,11 +175,11 @@ TEST_F(FormerMetadataTest, ANodeThatHasFreedAVolumeOrSnapshotStaysOut) {
 
 TEST_F(FormerMetadataTest, NoTokenChoosesASideOrUsesTheFormerOne) {
   MeetAfterWrites();
-  const auto ask = [this](const google::protobuf::Message& request, auto answer) {
+  const auto ask = [this](const google::protobuf::Message& request, const auto& answer) {
     const auto visitor = std::make_shared<metadata::Visitor>();
     visitor->set_key(metadata::Visitor::TOKEN_FILE);
     absl::Status outcome;
-    metadata().admin().Run(request, std::make_shared<decltype(answer)>(),
+    metadata().admin().Run(request, std::shared_ptr<google::protobuf::Message>(answer.New()),
                            metadata::Caller().As(visitor), [&](absl::Status s) { outcome = s; });
     scene_.Run(10);
     return outcome.code();
