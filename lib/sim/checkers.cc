@@ -84,7 +84,7 @@ uint64_t Watch::epochs_opened() const {
 namespace {
 
 // A disk that has left a chain may still have an empty replica of it. A rollback brings its old
-// copy back, which must be dropped again unless it is from before a recovery or a restore of
+// copy back, which must be dropped again unless it is from before a recovery or two restores of
 // metadata (5.7).
 bool IsDroppedMember(Cluster& cluster, const node::ChainHere& here) {
   if (!cluster.metadata().ready()) return false;
@@ -97,7 +97,9 @@ bool IsDroppedMember(Cluster& cluster, const node::ChainHere& here) {
   const auto& config = record->config().named();
   return cluster.site().work[Feature::kRollbacks] > 0 && here.status.role != Role::kServing &&
          (config.recovery().epoch() != 0 ||
-          config.epoch() >= here.status.epoch.value() + metadata::kEpochJump / 2);
+          record->first_skipped_epoch() >= here.status.epoch.value() + metadata::kEpochJump / 2 ||
+          (record->first_skipped_epoch() == 0 &&
+           config.epoch() >= here.status.epoch.value() + metadata::kEpochJump / 2));
 }
 
 }  // namespace

@@ -32,23 +32,29 @@ std::set<std::pair<uint32_t, uint32_t>> KeptByNode(const State& state) {
   return kept;
 }
 
-// False for a copy from before a recovery or a restore of metadata: it may have writes of a history
-// that metadata does not know.
-bool IsEarlierState(const ChainCopy& copy, const ChainConfig& opened) {
-  return copy.recovery().epoch() == opened.recovery().epoch() && copy.epoch() < opened.epoch() &&
-         opened.epoch() - copy.epoch() < kEpochJump / 2 && copy.committed() <= opened.opened_at();
+// False for a copy that may have writes of a history that metadata does not know: one from before a
+// recovery, or from an epoch that a restore may have skipped. Only the last restore's are recorded.
+bool IsEarlierState(const ChainCopy& copy, const ChainRecord& chain) {
+  const ChainConfig& opened = chain.config().named();
+  const auto is_known_before = [&copy](uint32_t epoch) {
+    return copy.epoch() < epoch && epoch - copy.epoch() < kEpochJump / 2;
+  };
+  return copy.recovery().epoch() == opened.recovery().epoch() &&
+         (is_known_before(opened.epoch()) || is_known_before(chain.first_skipped_epoch())) &&
+         copy.committed() <= opened.opened_at();
 }
 
 // The order reaches every disk of the node that is no member, so each of their copies must allow
 // it.
-bool NodeMayDrop(const Context& context, uint32_t node, const ChainConfig& opened) {
+bool NodeMayDrop(const Context& context, uint32_t node, const ChainRecord& chain) {
+  const ChainConfig& opened = chain.config().named();
   return std::ranges::all_of(context.state.disks(), [&](const auto& entry) {
     const Disk& disk = entry.second.disk();
     if (disk.node() != node || HasDisk(opened, disk.id())) return true;
     if (disk.state() == Disk::UP && !HasReportedCopies(context.live, disk)) return false;
     const ChainCopy* copy = ReportedCopy(context.live, disk, opened.chain());
     return copy == nullptr ||
-           (!copy->proves_loss() && (copy->damaged() || IsEarlierState(*copy, opened)));
+           (!copy->proves_loss() && (copy->damaged() || IsEarlierState(*copy, chain)));
   });
 }
 
@@ -113,8 +119,8 @@ void DropStrayCopies(const Context& context, const PeerState& peer, const DiskRo
     };
     if (!config.opened() || HasDisk(config, room.disk())) continue;
     if (!std::ranges::all_of(chain->desired(), serves)) continue;
-    if (!copy.damaged() && !IsEarlierState(copy, config)) continue;
-    if (!NodeMayDrop(context, peer.id, config)) continue;
+    if (!copy.damaged() && !IsEarlierState(copy, *chain)) continue;
+    if (!NodeMayDrop(context, peer.id, *chain)) continue;
     if (state.formers().contains({room.disk(), copy.chain()})) continue;
     if (KeptByNode(state).contains({peer.id, copy.chain()})) continue;
     *message.mutable_drop()->add_former_chains() = config;

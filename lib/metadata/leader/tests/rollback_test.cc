@@ -356,6 +356,25 @@ TEST_F(RollbackTest, AfterARestoreAVolumeFollowsItsLastRevert) {
   EXPECT_THAT(Forgotten(), ElementsAre("c"));
 }
 
+TEST_F(RollbackTest, AStrayCopyFromBeforeARestoreIsDroppedUnlessItsEpochWasSkipped) {
+  Restore(cluster.TakeBackup());
+  FakeNode& node = cluster.AddNode(4, {40});
+  Pass(2);
+  const ChainRecord chain = state().chains().begin()->second;
+  ASSERT_GT(chain.config().named().epoch(), chain.first_skipped_epoch() + 1000);
+  for (const uint32_t epoch : {chain.first_skipped_epoch(), chain.first_skipped_epoch() - 1}) {
+    ToMetadata message;
+    DiskRoom& room = *message.mutable_heartbeat()->add_disks();
+    room.set_disk(40);
+    room.set_incarnation(state().FindDisk(40)->disk().incarnation());
+    room.add_copies()->set_chain(chain.config().named().chain());
+    room.mutable_copies(0)->set_epoch(epoch);
+    node.Say(message);
+    cluster.Run(Duration::Millis(100));
+    EXPECT_EQ(node.former_chains.size(), epoch < chain.first_skipped_epoch() ? 1u : 0u);
+  }
+}
+
 // Disk 40 reports a copy of a chain that it has left; `change` makes one that must stay.
 TEST(StrayCopiesTest, OnlyAnEarlierStateOfTheChainIsDropped) {
   FakeCluster cluster;
