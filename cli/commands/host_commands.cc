@@ -150,7 +150,11 @@ absl::StatusOr<Output> RemoveHost(Session& session, const Arguments& arguments) 
   if (!answer.ok() || arguments.Has("noWait")) return ChangeOutput(answer);
   SP_RETURN_IF_ERROR(FollowRemoval(session, name));
   // Asked again, metadata answers when the end of the removal is in the nodes' copies.
-  session.admin.Call(request).IgnoreError();
+  if (const absl::Status stored = session.admin.Call(request).status(); !stored.ok()) {
+    session.world.err << "warning: a metadata restore could still undo the removal; repeat the "
+                         "command to check: "
+                      << stored.message() << std::endl;
+  }
   answer->set_info(
       absl::StrCat("host ", name, " is removed; if it was set up with 'cluster ",
                    "create' or 'cluster join', run 'storpoolctl cluster leave' on it"));
