@@ -142,6 +142,65 @@ TEST_F(BackupFailBackTest, APlanSaysThatItWouldWait) {
               testing::StartsWith("OK would wait"));
 }
 
+TEST_F(BackupFailBackTest, AFailoverToTheSameBackupMakesEarlierChangesOutdated) {
+  FailOverAgain();
+  EXPECT_THAT(FailBack(), testing::HasSubstr("from before its last failover"));
+  Do<VolumeDeleteRequest>(second_, "name: 'a'");
+  Pass(second_);
+  EXPECT_THAT(FailBack(), testing::StartsWith("OK"));
+}
+
+TEST_F(BackupFailBackTest, SoDoesAFailoverOfTheVolumeThatAFailbackHasCreated) {
+  Do<VolumeDeleteRequest>(site_, "name: 'a'");
+  ASSERT_THAT(FailBack(), testing::HasSubstr("the new volume a"));
+  SendBack();
+  second_.Work();
+  const std::string later = Write(site_, "a");
+  BackUp(site_);
+  FailOverAgain();
+  EXPECT_THAT(FailBack(), testing::HasSubstr("from before its last failover"));
+  EXPECT_TRUE(Read(site_, "a") == later);
+}
+
+TEST_F(BackupFailBackTest, ForceTakesTheLastSendBackAlsoIfItIsOfAnEarlierFailover) {
+  Write(site_, "a");
+  BackUp(site_);
+  Do<VolumeUpdateRequest>(second_, "name: 'a' rename: 'real'");
+  Run(second_, "kind: FAIL_OVER");
+  SendBack();
+  second_.Work();
+  Run(second_, "kind: SEND_BACK volumes: 'real'");
+  EXPECT_THAT(FailBack(), testing::HasSubstr("from before its last failover"));
+  Run(site_, "kind: FAIL_BACK volumes: 'a' force: true");
+  EXPECT_TRUE(Read(site_, "a") == sent_.front());
+}
+
+TEST_F(BackupFailBackTest, TheNextFailoverHasWhatWasSentBack) {
+  for (const bool has_schedule : {false, true}) {
+    if (has_schedule) SetSchedule(/*keep_last=*/3);
+    site_.Work();  // The schedule backs up the outdated volume.
+    SendBack();
+    second_.Work();
+    ASSERT_THAT(FailBack(), testing::HasSubstr("a backup has begun"));
+    site_.Work();
+    FailOverAgain();
+    EXPECT_TRUE(Read(second_, "a") == sent_.back()) << has_schedule;
+  }
+}
+
+TEST_F(BackupFailBackTest, AVolumeThatHasLeftItsParentIsSentWhole) {
+  Write(site_, "a");
+  BackUp(site_);
+  FailOverAgain();
+  Do<VolumeRebaseRequest>(second_, "name: 'a'");
+  Pass(second_);
+  const BackupJob job = SendBack(kBlockBytes);
+  second_.Work();
+  EXPECT_THAT(second_.JobNow(job).results(), testing::Contains(testing::HasSubstr("rebased")));
+  EXPECT_THAT(FailBack(), testing::StartsWith("OK"));
+  EXPECT_TRUE(Read(site_, "a") == sent_.back());
+}
+
 class BackupFailBackSeedsTest : public BackupFailBackTest, public testing::WithParamInterface<int> {
  protected:
   void Steps(BackupSite& site, uint64_t count) {

@@ -192,19 +192,22 @@ class FailBackPlan {
   }
 
   absl::Status ChooseChanges(FailBackStep& step) {
-    const BackupInfo* newest = nullptr;
-    const BackupInfo* rival = nullptr;  // of another cluster, and neither older nor newer
+    std::map<std::string, const BackupInfo*> last_sent;  // by cluster
     for (const BackupInfo* info : Candidates(step, /*needs_group=*/true)) {
-      if (newest == nullptr) newest = info;
-      const bool has_same_origin = info->origin_series() == newest->origin_series();
-      if (has_same_origin && AgeOf(*info).first != AgeOf(*newest).first) {
-        if (AgeOf(*info) < AgeOf(*newest)) continue;
+      const BackupInfo*& last = last_sent[ClusterOf(info->series())];
+      if (last == nullptr || info->order() > last->order()) last = info;
+    }
+    const BackupInfo* newest = nullptr;
+    const BackupInfo* rival = nullptr;  // neither older nor newer
+    for (const auto& [cluster, info] : last_sent) {
+      const bool is_comparable =
+          newest == nullptr || (info->origin_series() == newest->origin_series() &&
+                                AgeOf(*info).first != AgeOf(*newest).first);
+      if (!is_comparable) {
+        rival = info;
+      } else if (newest == nullptr || AgeOf(*newest) < AgeOf(*info)) {
         newest = info;
         rival = nullptr;
-      } else if (ClusterOf(info->series()) != ClusterOf(newest->series())) {
-        rival = info;
-      } else if (info->order() > newest->order()) {
-        newest = info;
       }
     }
     if (newest == nullptr) {
@@ -274,7 +277,8 @@ class FailBackPlan {
       }
     }
     for (const SendMark& mark : slice_.location.send_marks()) {
-      if (!counts(mark.series, mark.origin) || HasArrived(mark.series, mark.order)) continue;
+      if (mark.is_failover() || !counts(mark.series, mark.origin)) continue;
+      if (HasArrived(mark.series, mark.order)) continue;
       add({mark.order, mark.is_running ? Send::kRunning : Send::kStopped, mark.series});
     }
     return last;
@@ -347,8 +351,10 @@ class FailBackPlan {
     if (step.volume.id() != 0 && !IsOfThisVolume(changes, step.volume)) {
       doubts.push_back(subject + " are of a former volume of this name");
     }
-    if (HasFailedOverSince(changes)) {
-      doubts.push_back(subject + " are from before its last failover; run 'site sendBack' first");
+    if (HasFailedOverSince(step)) {
+      doubts.push_back(subject +
+                       " are from before its last failover; run 'site sendBack' first, for the "
+                       "volume that it has created");
     }
     for (const auto& [name, series] : slice_.location.series()) {
       if (series.error.empty() || !name.ends_with("-changes")) continue;
@@ -356,12 +362,26 @@ class FailBackPlan {
     }
   }
 
-  bool HasFailedOverSince(const BackupInfo& changes) const {
-    const auto series = slice_.location.series().find(changes.origin_series());
-    return series != slice_.location.series().end() &&
-           std::ranges::any_of(series->second.index.backups(), [&](const BackupInfo& one) {
-             return one.order() > AgeOf(changes).first && slice_.location.IsOrigin(one);
-           });
+  // Release 0.2.0 sets no marks. Its holds tell, unless both failovers have taken the same backup.
+  bool HasFailedOverSince(const FailBackStep& step) const {
+    const BackupInfo& changes = step.changes;
+    const Location& location = slice_.location;
+    const auto is_later = [&](const SendMark& mark) {
+      return mark.is_failover() && ClusterOf(mark.series) == ClusterOf(changes.series()) &&
+             NumberOfSeries(mark.series) > NumberOfSeries(changes.series()) &&
+             IsOriginOf(step, mark.origin);
+    };
+    const auto has_origin_after = [&](const std::string& name, uint64_t order) {
+      const auto series = location.series().find(name);
+      return series != location.series().end() &&
+             std::ranges::any_of(series->second.index.backups(), [&](const BackupInfo& one) {
+               return one.order() > order && location.IsOrigin(one);
+             });
+    };
+    const std::string own = SeriesOf(slice_.cluster.uuid(), step.volume.id(), false);
+    return std::ranges::any_of(location.send_marks(), is_later) ||
+           has_origin_after(changes.origin_series(), AgeOf(changes).first) ||
+           (own != changes.origin_series() && has_origin_after(own, 0));
   }
 
   const Slice& slice_;

@@ -1,11 +1,13 @@
 // The last step of a failback, which changes the volumes.
 #include <algorithm>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "lib/backup/bridge/failback.h"
+#include "lib/backup/bridge/upkeep.h"
 #include "lib/backup/bridge/work_volume.h"
 #include "lib/backup/state/jobs.h"
 #include "lib/base/assign_or_return.h"
@@ -74,6 +76,24 @@ absl::Status Apply(const Slice& slice, int index, const BackupInfo& changes) {
   return absl::OkStatus();
 }
 
+// Until then the newest backups, which the next failover takes, lack all work of the second site.
+absl::Status BackUpItems(const Slice& slice) {
+  std::set<uint64_t> volumes;
+  for (const BackupJob::Item& item : slice.job.items()) {
+    volumes.insert(item.volume_id() != 0 ? item.volume_id()
+                                         : NumberOfGlobalId(item.work().global_id()));
+  }
+  const absl::Status started = BackUpNow(slice.cluster, slice.location, volumes);
+  if (absl::IsCancelled(started) || absl::IsUnavailable(started)) return started;
+  AddResult(slice.job,
+            started.ok()
+                ? "a backup has begun; keep the other site's volumes until 'backup list' shows it"
+                : absl::StrCat("warning: make a backup now, or the next failover lacks these "
+                               "changes; none could be started: ",
+                               started.message()));
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::StatusOr<bool> ApplyFailBack(const Slice& slice) {
@@ -125,6 +145,7 @@ absl::StatusOr<bool> ApplyFailBack(const Slice& slice) {
                         absl::StrCat(status.message(), "; the volumes before ", changes.volume(),
                                      " have failed back, and the same command does the rest"));
   }
+  SP_RETURN_IF_ERROR(BackUpItems(slice));
   return true;
 }
 

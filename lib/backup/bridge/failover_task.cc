@@ -56,12 +56,13 @@ absl::StatusOr<const Volume*> FindOccupant(Cluster& cluster, const std::vector<V
   return &*it;
 }
 
-absl::Status CloneCopy(const Slice& slice, const std::string& name, const Copy& copy,
-                       const Volume* occupant) {
+// Returns the number of the clone.
+absl::StatusOr<uint64_t> CloneCopy(const Slice& slice, const std::string& name, const Copy& copy,
+                                   const Volume* occupant) {
   if (occupant != nullptr && IsCloneOf(*occupant, &copy)) {
     AddResult(slice.job, absl::StrCat("volume ", name, " has failed over already, to ",
                                       slice.Describe(copy.of)));
-    return absl::OkStatus();
+    return occupant->id();
   }
   if (occupant != nullptr) {
     VolumeUpdateRequest aside;
@@ -78,7 +79,7 @@ absl::Status CloneCopy(const Slice& slice, const std::string& name, const Copy& 
   SetTag(*create.mutable_tags(), kCopySeriesTag, SeriesAsTag(copy.of.series()));
   SP_ASSIGN_OR_RETURN(const VolumeCreateAnswer made, slice.cluster.Call(create));
   AddResult(slice.job, absl::StrCat("volume ", made.name(), " holds ", slice.Describe(copy.of)));
-  return absl::OkStatus();
+  return NumberOfGlobalId(made.global_id());
 }
 
 // Once a volume may have been cloned, the job's items say which copies were chosen.
@@ -91,8 +92,11 @@ absl::Status CloneItems(const Slice& slice, const std::vector<Copy>& copies) {
     if (copy == copies.end()) return absl::NotFoundError("a copy was deleted; fail over again");
     const std::string& name = item.volume().empty() ? copy->of.volume() : item.volume();
     SP_ASSIGN_OR_RETURN(const Volume* occupant, FindOccupant(slice.cluster, volumes, name, &*copy));
-    SP_RETURN_IF_ERROR(CloneCopy(slice, name, *copy, occupant));
-    // The upkeep repeats this. Without a hold, more may have to be sent back.
+    SP_ASSIGN_OR_RETURN(const uint64_t clone, CloneCopy(slice, name, *copy, occupant));
+    // The upkeep repeats both. Without a hold, more may have to be sent back.
+    can_hold =
+        can_hold &&
+        slice.location.AddSendMark(slice.location.MarkOfFailover(clone, copy->of.series())).ok();
     const BackupInfo* origin = slice.location.Find(copy->of.series(), copy->of.id());
     if (origin == nullptr || !can_hold) continue;
     can_hold = slice.location.AddHold(slice.location.HoldOn(*origin, /*is_origin=*/true)).ok();

@@ -69,6 +69,12 @@ class Location {
   absl::Status DeleteHold(const Hold& hold);
 
   const SendMarks& send_marks() const { return send_marks_; }
+  SendMark MarkOfFailover(uint64_t volume, const std::string& origin) const {
+    return {.series = SeriesOf(cluster_.uuid(), volume, /*changes_only=*/true),
+            .order = SendMark::kFailover,
+            .origin = origin};
+  }
+  absl::Status AddSendMark(const SendMark& mark);
   // Marks the record's `unmarked`, and then removes them from it. It does so while the location is
   // paused, too: even the mark of a copy of the cluster only makes a failback wait or fail.
   absl::Status MarkNewSends();
@@ -106,7 +112,6 @@ class Location {
   absl::Status Open(const LocationSettings& settings);
   absl::Status Read(bool thorough);
   absl::Status ReadHolds(const std::string& series);
-  absl::Status AddSendMark(const SendMark& mark);
   void WatchUploads();
   uint32_t CountDamaged() const;
   void Report(BackupLocation& record) const;

@@ -56,6 +56,31 @@ absl::Status TakeLocalSnapshots(Cluster& cluster, const BackupSchedule& schedule
   return status;
 }
 
+// An empty group stands for metadata. `schedule` may be nullptr.
+absl::Status StartBackup(Cluster& cluster, const Location& location, const BackupSchedule* schedule,
+                         const VolumeGroup& group) {
+  BackupJob job;
+  job.set_location_key(location.key());
+  if (schedule != nullptr) {
+    job.set_schedule(schedule->name());
+    job.set_slot_seconds(SlotOf(*schedule, cluster.now_seconds()));
+  }
+  BackupJobCreateRequest& request = *job.mutable_request();
+  request.set_kind(group.empty() ? JobKind::METADATA : JobKind::BACKUP);
+  for (const Volume* volume : group) request.add_volumes(ByGlobalId(volume->global_id()));
+  if (!group.empty()) {
+    SnapshotCreateRequest create = SnapshotsFor(request, location.key());
+    if (schedule != nullptr) SetTag(*create.mutable_tags(), kUploadScheduleTag, schedule->name());
+    SP_ASSIGN_OR_RETURN(const SnapshotCreateAnswer snapshots, cluster.Call(create));
+    AddItems(snapshots, location.record().branch(), job);
+  }
+  return cluster.Update([&](State& state) {
+    ForgetSuperseded(job, state);
+    AddJob(state, job);
+    return absl::OkStatus();
+  });
+}
+
 // Starts the backups of one schedule in one interval.
 class BackupStarter {
  public:
@@ -80,7 +105,7 @@ class BackupStarter {
     absl::Status status;
     for (const auto& [last_number, group] : due) {
       if (!HasSpace()) break;
-      status.Update(Start(group));
+      status.Update(StartBackup(cluster_, location_, &schedule_, group));
     }
     return status;
   }
@@ -120,27 +145,6 @@ class BackupStarter {
     return running < kScheduledJobsRunningMax && active < kScheduledJobsMax;
   }
 
-  absl::Status Start(const VolumeGroup& group) {
-    BackupJob job;
-    job.set_location_key(location_.key());
-    job.set_schedule(schedule_.name());
-    job.set_slot_seconds(slot_);
-    BackupJobCreateRequest& request = *job.mutable_request();
-    request.set_kind(group.empty() ? JobKind::METADATA : JobKind::BACKUP);
-    for (const Volume* volume : group) request.add_volumes(ByGlobalId(volume->global_id()));
-    if (!group.empty()) {
-      SnapshotCreateRequest create = SnapshotsFor(request, location_.key());
-      SetTag(*create.mutable_tags(), kUploadScheduleTag, schedule_.name());
-      SP_ASSIGN_OR_RETURN(const SnapshotCreateAnswer snapshots, cluster_.Call(create));
-      AddItems(snapshots, location_.record().branch(), job);
-    }
-    return cluster_.Update([&](State& state) {
-      ForgetSuperseded(job, state);
-      AddJob(state, job);
-      return absl::OkStatus();
-    });
-  }
-
   Cluster& cluster_;
   const Location& location_;
   const BackupSchedule& schedule_;
@@ -149,6 +153,26 @@ class BackupStarter {
 };
 
 }  // namespace
+
+absl::Status BackUpNow(Cluster& cluster, const Location& location, std::set<uint64_t> volumes) {
+  Inventory inventory;
+  SP_ASSIGN_OR_RETURN(inventory.volumes, cluster.Volumes());
+  const auto is_due = [&](const Volume* one) { return volumes.contains(one->id()); };
+  const std::map<std::string, BackupSchedule> schedules = cluster.state().schedules;
+  for (const auto& [name, schedule] : schedules) {
+    if (schedule.location() != location.key()) continue;
+    for (const auto& [key, group] : SelectedGroups(schedule, inventory)) {
+      if (std::ranges::none_of(group, is_due)) continue;
+      SP_RETURN_IF_ERROR(StartBackup(cluster, location, &schedule, group));
+      for (const Volume* one : group) volumes.erase(one->id());
+    }
+  }
+  VolumeGroup others;
+  for (const Volume& volume : inventory.volumes) {
+    if (is_due(&volume)) others.push_back(&volume);
+  }
+  return others.empty() ? absl::OkStatus() : StartBackup(cluster, location, nullptr, others);
+}
 
 absl::Status RunSchedules(Cluster& cluster, const Locations& locations, const Inventory& inventory,
                           bool& took_snapshots) {

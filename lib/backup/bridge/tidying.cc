@@ -33,6 +33,19 @@ Holds WantedHolds(const Cluster& cluster, const Location& location, const Invent
   return wanted;
 }
 
+SendMarks MarksOfFailovers(const Location& location, const Inventory& inventory) {
+  std::map<std::string, std::string> series;  // by the global id of a copy
+  for (const Copy& copy : inventory.copies) {
+    if (copy.followed == location.key()) series[copy.snapshot.global_id()] = copy.of.series();
+  }
+  SendMarks marks;
+  for (const Volume& volume : inventory.volumes) {
+    const auto origin = series.find(TagValue(volume.tags(), kOriginTag));
+    if (origin != series.end()) marks.insert(location.MarkOfFailover(volume.id(), origin->second));
+  }
+  return marks;
+}
+
 bool IsFull(const State& state, const std::string& key) {
   return std::ranges::any_of(state.jobs, [&](const auto& entry) {
     const BackupJob& job = entry.second;
@@ -84,9 +97,9 @@ absl::Status KeepSendMarks(const Cluster& cluster, Location& location, const Inv
     with_volume.insert(series);
     origins[series] = SeriesOfTag(TagValue(volume.tags(), kCopySeriesTag));
   }
-  SendMarks begun, uploads, complete, wanted;
+  SendMarks begun, uploads, complete, wanted = MarksOfFailovers(location, inventory);
   for (const SendMark& mark : location.send_marks()) {
-    if (!location.IsOwn(mark.series)) continue;
+    if (!location.IsOwn(mark.series) || mark.is_failover()) continue;
     begun.insert({mark.series, mark.order, /*is_running=*/false});
     if (!mark.origin.empty()) origins[mark.series] = mark.origin;
   }
@@ -110,6 +123,7 @@ absl::Status KeepSendMarks(const Cluster& cluster, Location& location, const Inv
       if (!info.unfinished()) complete.insert({name, info.order()});
     }
   }
+  std::erase_if(wanted, [&](const SendMark& mark) { return FindSendMark(complete, mark.series); });
   for (const SendMark& mark : begun) {
     if (&mark != FindSendMark(begun, mark.series)) continue;
     const SendMark* newest = FindSendMark(complete, mark.series);

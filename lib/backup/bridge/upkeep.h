@@ -5,6 +5,8 @@
 // interval is not made up for. Nothing is deleted for a location or schedule that is paused.
 #pragma once
 
+#include <cstdint>
+#include <set>
 #include <vector>
 
 #include "lib/backup/bridge/copies.h"
@@ -22,12 +24,16 @@ struct Inventory {
 // All go on after an error, and return the first. RunSchedules sets `took_snapshots`.
 absl::Status RunSchedules(Cluster& cluster, const Locations& locations, const Inventory& inventory,
                           bool& took_snapshots);
+// Backs up these volumes at once: as part of the location's schedules, or else in a job of their
+// own.
+absl::Status BackUpNow(Cluster& cluster, const Location& location, std::set<uint64_t> volumes);
 absl::Status DeleteUnneeded(Cluster& cluster, const Locations& locations,
                             const Inventory& inventory);
 // Holds the backups of other clusters that this one needs, and no others.
 absl::Status KeepHolds(const Cluster& cluster, Location& location, const Inventory& inventory);
 // Keeps the mark of each volume's last `site sendBack` up to date. It stays while the volume lacks
-// that upload, or while older changes of the same origin exist or may still arrive.
+// that upload, or while older changes of the same origin exist or may still arrive. Also marks the
+// volumes that have failed over, until they are sent back.
 absl::Status KeepSendMarks(const Cluster& cluster, Location& location, const Inventory& inventory);
 // Drops cancelled uploads. On a full target, where no upload ends, it also applies retention.
 absl::Status TidyRepository(const Cluster& cluster, Location& location, const Inventory& inventory);

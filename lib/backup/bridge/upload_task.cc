@@ -184,6 +184,12 @@ class UploadTask final : public Task {
     return absl::OkStatus();
   }
 
+  // kInvalidArgument if the snapshot does not.
+  absl::Status CheckDescendsFrom(const Slice& slice, const std::string& ancestor) const {
+    const uint64_t last_block = (info_.size_bytes() - 1) / kBlockBytes * kBlockBytes;
+    return slice.cluster.ChangesOf(SnapshotIdOf(info_.id()))(ancestor, last_block).status();
+  }
+
   absl::Status FindOrigin(const Slice& slice, const Volume& volume) {
     origin_ = ByGlobalId(TagValue(volume.tags(), kOriginTag));
     const absl::StatusOr<VolumeInfoAnswer> copy = slice.cluster.Find(origin_);
@@ -204,10 +210,14 @@ class UploadTask final : public Task {
     SP_ASSIGN_OR_RETURN(
         const std::string fault,
         FaultOfBackup(*slice.location.repository(), info_.origin_series(), info_.origin_id()));
-    if (fault.empty()) return absl::OkStatus();
+    // A move, rebase or revert separates a volume from the snapshot that it was cloned from.
+    const absl::Status descends = CheckDescendsFrom(slice, origin_);
+    if (!descends.ok() && !absl::IsInvalidArgument(descends)) return descends;
+    if (fault.empty() && descends.ok()) return absl::OkStatus();
     AddResult(slice.job,
-              absl::StrCat("all of volume ", info_.volume(),
-                           " is sent, because what it has failed over to is lost: ", fault));
+              absl::StrCat("all of volume ", info_.volume(), " is sent, because ",
+                           fault.empty() ? "it was moved, rebased or reverted after the failover"
+                                         : "what it has failed over to is lost: " + fault));
     info_.clear_origin_id();
     origin_.clear();
     return absl::OkStatus();
@@ -241,9 +251,7 @@ class UploadTask final : public Task {
     if (snapshot.volume().created_seconds() != parent.created_seconds() || !has_same_origin) {
       return absl::NotFoundError("it is of another snapshot");
     }
-    const uint64_t last_block = (info_.size_bytes() - 1) / kBlockBytes * kBlockBytes;
-    SP_RETURN_IF_ERROR(
-        slice.cluster.ChangesOf(SnapshotIdOf(info_.id()))(name, last_block).status());
+    SP_RETURN_IF_ERROR(CheckDescendsFrom(slice, name));
     return slice.location.repository()->ReadManifest(parent.series(), parent.number());
   }
 

@@ -35,12 +35,17 @@ absl::StatusOr<Holds> ListHolds(ObjectStore& store, const std::string& series);
 // One of those on this backup, or nullptr.
 const Hold* FindHold(const Holds& holds, const std::string& series, uint64_t number);
 
-// A `site sendBack` was given, so the changes before it are outdated.
+// A `site sendBack` was given, so the changes before it are outdated. With kFailover, a failover
+// has created the volume of this series, so the changes of earlier volumes are.
 struct SendMark {
+  static constexpr uint64_t kFailover = 1;  // as `order`: no upload has so low a one
+
   std::string series;
   uint64_t order = 0;       // of the backup that it makes
   bool is_running = false;  // or queued; else it has ended, in whatever way
   std::string origin = {};  // the series that its volume has failed over from; empty: unknown
+
+  bool is_failover() const { return order == kFailover; }
   auto operator<=>(const SendMark&) const = default;
 };
 using SendMarks = std::set<SendMark>;
