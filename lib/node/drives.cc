@@ -188,7 +188,7 @@ void Drives::Unlock(size_t place, const WatchedDevice* device, const chunkstore:
                   absl::StrCat("the two key headers of disk ", header.disk,
                                " differ; 'storpoolctl disk key change' rewrites both"));
   }
-  auto on_key = [this, place, device, disk = header.disk,
+  auto on_key = [this, place, device, disk = header.disk, keys,
                  alive = std::weak_ptr<bool>(alive_)](absl::StatusOr<env::DiskCiphers> ciphers) {
     if (alive.expired() || !IsAwaited(place, device)) return;
     Drive& drive = drives_[place];
@@ -204,13 +204,41 @@ void Drives::Unlock(size_t place, const WatchedDevice* device, const chunkstore:
           Duration(), DriveProbe::Test::kNone);
     }
     drive.locked.reset();
-    drive.bad_ranges = {};  // Offsets are now those above the encryption.
-    drive.decrypted = std::make_unique<env::EncryptedDevice>(
-        *drive.given.device, std::move(ciphers->disk), services_.pool);
-    drive.journal_cipher = std::move(ciphers->journal);
-    Identify(place);
+    RecordSize(place, device, keys, *std::move(ciphers));
   };
   options_.bay->Unlock(keys, std::move(on_key));
+}
+
+// Before the store grows, so that tools without the key know where the disk ends. The copies of an
+// interrupted key change stay, because only one of them may fit this node's key.
+void Drives::RecordSize(size_t place, const WatchedDevice* device, const chunkstore::KeyArea& keys,
+                        env::DiskCiphers ciphers) {
+  chunkstore::KeyHeader header = keys.header();
+  const uint64_t size_bytes = device->info().size_bytes;
+  const bool has_one_set = std::ranges::all_of(
+      keys.copies, [&header](const auto& copy) { return !copy || copy->slots == header.slots; });
+  if (header.size_bytes >= size_bytes || !has_one_set) return Decrypt(place, std::move(ciphers));
+  header.size_bytes = size_bytes;
+  auto on_written = [this, place, device, ciphers = std::move(ciphers),
+                     alive = std::weak_ptr<bool>(alive_)](absl::Status written) mutable {
+    if (alive.expired()) return;
+    services_.reactor.Post([this, place, device, written = std::move(written),
+                            ciphers = std::move(ciphers), alive]() mutable {
+      if (alive.expired() || !IsAwaited(place, device)) return;
+      written.ok() ? Decrypt(place, std::move(ciphers)) : End(place, device, written);
+    });
+  };
+  chunkstore::WriteKeyArea(*drives_[place].device, services_.pool, keys, header,
+                           std::move(on_written));
+}
+
+void Drives::Decrypt(size_t place, env::DiskCiphers ciphers) {
+  Drive& drive = drives_[place];
+  drive.bad_ranges = {};  // Offsets are now those above the encryption.
+  drive.decrypted = std::make_unique<env::EncryptedDevice>(*drive.given.device,
+                                                           std::move(ciphers.disk), services_.pool);
+  drive.journal_cipher = std::move(ciphers.journal);
+  Identify(place);
 }
 
 bool Drives::has_locked() const {

@@ -128,6 +128,9 @@ class Drives {
                     const absl::StatusOr<chunkstore::StoreIdentity>& identity);
   void Identify(size_t place);
   void Unlock(size_t place, const WatchedDevice* device, const chunkstore::KeyArea& keys);
+  void RecordSize(size_t place, const WatchedDevice* device, const chunkstore::KeyArea& keys,
+                  env::DiskCiphers ciphers);
+  void Decrypt(size_t place, env::DiskCiphers ciphers);
   void OnUnidentified(size_t place, const WatchedDevice* device, const absl::Status& why);
   void OpenJournal(size_t place, const WatchedDevice* device,
                    const chunkstore::StoreIdentity& identity);

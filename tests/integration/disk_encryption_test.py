@@ -90,6 +90,17 @@ class DiskEncryptionTest(unittest.TestCase):
         self.assertEqual(pathlib.Path(image).read_bytes()[16 * MIB:20 * MIB], DATA)
         os.remove(image)
 
+    def test_a_grown_disk_is_known_at_its_new_size_without_the_key(self):
+        cluster = self.cluster
+        cluster.stop()
+        os.truncate(cluster.disk(2), 512 * MIB)
+        cluster.start()
+        cluster.stop()
+        self.refuses("overlaps encrypted disk 201 at .*@0M\\+512M", "disk", "init",
+                     cluster.disk(2) + "@256M+128M", "id", "202", "cluster", cluster.cluster_file,
+                     "force", "yes")
+        self.assert_exports(cluster.disk(2), cluster.path("recovery"))
+
     def test_nothing_is_readable_without_the_key_and_all_with_it(self):
         cluster = self.cluster
         cluster.ctl("volume", "a-telling-name", "create", "size", "1M", "template", "t")

@@ -25,7 +25,7 @@ struct KeyHeader {
   std::array<uint8_t, 16> cluster = {};
   uint16_t disk = 0;
   uint64_t store = 0;
-  uint64_t size_bytes = 0;              // of the device when it was formatted
+  uint64_t size_bytes = 0;              // of the device; releases up to 0.2.0 do not raise it
   uint64_t generation = 1;              // rises with each key change
   std::array<SealedKey, 2> slots = {};  // by KeySlot
   // The public half of the recovery key; zeroes if it is not known.

@@ -169,7 +169,8 @@ class Target {
   }
   const DriveContents& contents() const { return verdict_.contents; }
   bool holds_several() const {
-    return contents().occupants.size() > 1 || contents().may_be_overwritten;
+    return contents().occupants.size() > 1 || contents().may_be_overwritten ||
+           !contents().foreign_behind.empty();
   }
   // What follows goes through the cipher.
   void Encrypt(env::PosixReactor& reactor, std::unique_ptr<env::SectorCipher> cipher) {

@@ -11,6 +11,7 @@
 #include <filesystem>
 #include <functional>
 #include <optional>
+#include <set>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -22,22 +23,24 @@
 #include "lib/chunkstore/format/journal.h"
 #include "lib/chunkstore/format/key_header.h"
 #include "lib/chunkstore/format/superblock.h"
+#include "lib/embed/disks/foreign_data.h"
 #include "lib/embed/disks/occupant_search.h"
 #include "lib/env/nvme/any_disk.h"
 #include "lib/env/posix/descriptor.h"
-#include "lib/env/posix/signatures.h"
 
 namespace storpool::embed {
 namespace {
 
 using occupant_search::Drive;
 using occupant_search::Extent;
+using occupant_search::FindForeignDataAround;
+using occupant_search::FindForeignDataInside;
 using occupant_search::FindOccupants;
-using occupant_search::HeaderAt;
 using occupant_search::IsZero;
 using occupant_search::kMib;
-using occupant_search::MayNotHaveGrownTo;
+using occupant_search::MayEndBefore;
 using occupant_search::OccupantAtStart;
+using occupant_search::SignatureInFirstBlock;
 
 constexpr Duration kReadTimeout = Duration::Seconds(600);
 
@@ -55,117 +58,6 @@ bool HasJournalRemains(const Drive& drive, Extent range) {
   return false;
 }
 
-// The two ends of an extent, which have all signatures.
-class Ends {
- public:
-  // With `skips_faults`, what cannot be read counts as zeroes.
-  static absl::StatusOr<Ends> Read(const Drive& drive, Extent extent, bool skips_faults) {
-    const uint64_t size_bytes = std::min(env::kSignatureAreaBytes, extent.end - extent.begin);
-    Ends ends;
-    ends.info_ = drive.info;
-    ends.info_.size_bytes = extent.end - extent.begin;
-    for (const uint64_t at : {extent.begin, extent.end - size_bytes}) {
-      const absl::StatusOr<std::string> read = drive.read(at, size_bytes);
-      if (!read.ok() && !skips_faults) return read.status();
-      std::string& bytes = ends.parts_.emplace_back(at, read.value_or("")).second;
-      while (bytes.size() < size_bytes) {
-        const uint64_t piece = std::min<uint64_t>(kBlockBytes, size_bytes - bytes.size());
-        bytes += drive.read(at + bytes.size(), piece).value_or(std::string(piece, '\0'));
-      }
-    }
-    return ends;
-  }
-
-  void Hide(Extent hidden) {
-    for (auto& [at, bytes] : parts_) {
-      const uint64_t begin = std::max(hidden.begin, at);
-      const uint64_t end = std::min<uint64_t>(hidden.end, at + bytes.size());
-      if (begin < end) std::memset(&bytes[begin - at], 0, end - begin);
-    }
-  }
-
-  absl::StatusOr<std::string> Signature() const {
-    return env::DescribeSignature(info_, parts_[0].second, parts_[1].second);
-  }
-
- private:
-  env::DeviceInfo info_;
-  std::vector<std::pair<uint64_t, std::string>> parts_;  // with their offsets
-};
-
-// Where a signature may be that of a guest. The first sector of a segment is its header.
-Extent GuestDataOf(const Occupant& one) {
-  if (!one.has_plain_data || one.size_bytes < kMib) return {};
-  const uint64_t at = one.offset_bytes;
-  if (one.is_journal)
-    return {at + 2 * uint64_t{chunkstore::kJournalCopyBytes}, at + one.size_bytes};
-  return {at + chunkstore::kAreaBytes + 512, at + chunkstore::SuperblockOffset(one.size_bytes, 1)};
-}
-
-bool HasHeader(const Drive& drive, const Occupant& one, uint64_t at) {
-  const std::optional<Occupant> header = HeaderAt(drive, one.offset_bytes + at);
-  return header && header->id == one.id;
-}
-
-// Only both headers show that what lies between or behind them is still the occupant's.
-void HideGuestData(const Drive& drive, const std::vector<Occupant>& occupants, Ends& ends) {
-  for (const Occupant& one : occupants) {
-    const Extent data = GuestDataOf(one);
-    if (data.end == 0 || !HasHeader(drive, one, 0)) continue;
-    const uint64_t second =
-        one.is_journal ? chunkstore::kJournalCopyBytes : data.end - one.offset_bytes;
-    if (HasHeader(drive, one, second)) ends.Hide(data);
-  }
-}
-
-absl::Status FindForeignDataInside(const Drive& drive, Extent range, DriveContents& contents) {
-  std::vector<Occupant>& occupants = contents.occupants;
-  SP_ASSIGN_OR_RETURN(Ends ends, Ends::Read(drive, range, /*skips_faults=*/!occupants.empty()));
-  HideGuestData(drive, occupants, ends);
-  SP_ASSIGN_OR_RETURN(const std::string signature, ends.Signature());
-  if (!signature.empty()) contents.foreign = "is not empty: it holds " + signature;
-  if (occupants.empty()) return absl::OkStatus();
-  const Occupant& first = occupants.front();
-  if (first.offset_bytes < range.begin &&  // It may end before the range.
-      (first.is_unmarked || MayNotHaveGrownTo(drive, first, range.begin))) {
-    absl::StrAppend(&contents.foreign, signature.empty() ? "" : ", and ", "may be part of ",
-                    contents.Describe(first));
-    occupants.erase(occupants.begin());
-    return absl::OkStatus();
-  }
-  if (signature.empty() || first.offset_bytes != range.begin) return absl::OkStatus();
-  // Releases up to 0.2.0 leave signatures when they format by force, but none in the first block.
-  ends.Hide(GuestDataOf(first));
-  SP_ASSIGN_OR_RETURN(const std::string of_no_guest, ends.Signature());
-  Ends first_block = ends;
-  first_block.Hide({range.begin + chunkstore::kSuperblockBytes, range.end});
-  SP_ASSIGN_OR_RETURN(const std::string in_first_block, first_block.Signature());
-  ends.Hide({range.begin, range.begin + chunkstore::kSuperblockBytes});
-  SP_ASSIGN_OR_RETURN(const std::string maybe_older, ends.Signature());
-  contents.is_overwritten =
-      !of_no_guest.empty() && (of_no_guest != maybe_older || !in_first_block.empty());
-  contents.may_be_overwritten =
-      contents.is_overwritten || (!of_no_guest.empty() && !HasHeader(drive, first, 0));
-  return absl::OkStatus();
-}
-
-// For a range: what the drive holds as a whole.
-absl::Status FindForeignDataAround(const Drive& drive, DriveContents& contents) {
-  const Extent all{0, drive.info.size_bytes};
-  const bool skips_faults = !contents.occupants.empty() || HeaderAt(drive, 0).has_value();
-  SP_ASSIGN_OR_RETURN(Ends ends, Ends::Read(drive, all, skips_faults));
-  HideGuestData(drive, contents.occupants, ends);
-  SP_ASSIGN_OR_RETURN(const std::string unless_of_guest, ends.Signature());
-  if (unless_of_guest.empty()) return absl::OkStatus();
-  HideGuestData(drive, FindOccupants(drive, all), ends);  // only now, because it is slow
-  SP_ASSIGN_OR_RETURN(const std::string signature, ends.Signature());
-  if (signature.empty()) return absl::OkStatus();
-  if (contents.foreign.ends_with(signature)) contents.foreign.clear();
-  contents.foreign = absl::StrCat("is part of ", contents.place.path, ", which holds ", signature,
-                                  contents.foreign.empty() ? "" : ", and ", contents.foreign);
-  return absl::OkStatus();
-}
-
 absl::StatusOr<DriveContents> Inspect(const Drive& drive, const env::DiskPlace& place,
                                       DriveSearch search) {
   const Extent range{place.offset_bytes, place.is_range() ? place.offset_bytes + place.size_bytes
@@ -176,7 +68,8 @@ absl::StatusOr<DriveContents> Inspect(const Drive& drive, const env::DiskPlace& 
   if (drive.info.size_bytes == 0 || range.end > drive.info.size_bytes) return contents;
   if (search != DriveSearch::kAll) {
     if (const auto first = OccupantAtStart(drive, range)) contents.occupants = {*first};
-    if (search == DriveSearch::kOverStart && !contents.is_blank()) {
+    if (search == DriveSearch::kSignatures ||
+        (search == DriveSearch::kOverStart && !contents.is_blank())) {
       SP_RETURN_IF_ERROR(FindForeignDataInside(drive, range, contents));
     }
     if (!contents.is_blank() || contents.place.size_bytes < kMib) return contents;
@@ -218,9 +111,7 @@ absl::StatusOr<DriveContents> InspectContainer(const Drive& drive, const env::Di
     if (!there.is_overwritten) contents.occupants.push_back(one);
   }
   if (contents.is_blank()) return contents;
-  SP_ASSIGN_OR_RETURN(Ends ends, Ends::Read(drive, {0, drive.info.size_bytes}, true));
-  ends.Hide({chunkstore::kSuperblockBytes, drive.info.size_bytes});
-  SP_ASSIGN_OR_RETURN(contents.foreign, ends.Signature());
+  SP_ASSIGN_OR_RETURN(contents.foreign, SignatureInFirstBlock(drive));
   return contents;
 }
 
@@ -300,8 +191,10 @@ DriveContents WithContainers(DriveContents contents) {
     const absl::StatusOr<DriveContents> outer =
         WithFile(place.path, [&](const Drive& drive) { return InspectContainer(drive, place); });
     if (!outer.ok() || outer->is_blank()) continue;
-    if (outer->foreign.empty()) return *outer;
-    // The drive has a partition table, so the occupant may be of an earlier one: force is enough.
+    if (outer->foreign.empty() && !MayEndBefore(outer->occupants.back(), place.offset_bytes)) {
+      return *outer;
+    }
+    // It may be smaller, or from before the drive's partition table: force is enough.
     absl::StrAppend(&contents.foreign, contents.foreign.empty() ? "" : ", and ", "may be part of ",
                     outer->Describe(outer->occupants.front()));
     break;
@@ -309,13 +202,56 @@ DriveContents WithContainers(DriveContents contents) {
   return contents;
 }
 
+// What the partitions and loop devices hold that overlap the place, but do not contain it.
+std::string ForeignDataOfOtherNames(const env::DiskPlace& place) {
+  std::set<std::string> containers;
+  for (auto at = env::ContainerOf(place.path); at; at = env::ContainerOf(at->path)) {
+    containers.insert(at->path);
+  }
+  for (const env::DiskPlace& name : env::OtherNamesOf(place)) {
+    if (containers.contains(name.path)) continue;
+    const auto there = InspectFile({name.path}, DriveSearch::kSignatures);
+    if (there.ok() && !there->foreign.empty()) {
+      return absl::StrCat("overlaps ", name.path, ", which ", there->foreign);
+    }
+  }
+  return "";
+}
+
+// Only signatures count: space that is added to a device is seldom zeroed.
+std::string ForeignDataBehind(const DriveContents& contents, bool is_range) {
+  const Occupant* only = contents.Only();
+  const env::DiskPlace& place = contents.place;
+  const uint64_t used_bytes = only ? std::max(only->size_bytes, only->possible_bytes) : 0;
+  if (!only || only->id == 0 || used_bytes + only->spare_bytes > place.size_bytes) return "";
+  const Extent added{place.offset_bytes + chunkstore::RoundUp(used_bytes, kMib),
+                     place.offset_bytes + place.size_bytes};
+  DriveContents behind;
+  behind.place = {place.path, added.begin, added.end - added.begin};
+  const auto found = WithFile(place.path, [&](const Drive& drive) -> absl::StatusOr<DriveContents> {
+    // A journal does not record where its former place ended.
+    const uint64_t last =
+        std::min(added.begin + (only->is_journal ? only->spare_bytes : 0), added.end - 1);
+    for (uint64_t at = added.begin; at <= last && behind.foreign.empty(); at += kMib) {
+      SP_RETURN_IF_ERROR(FindForeignDataInside(drive, {at, added.end}, behind));
+    }
+    behind.occupants = contents.occupants;
+    if (is_range) SP_RETURN_IF_ERROR(FindForeignDataAround(drive, behind));
+    return behind;
+  });
+  const std::string foreign = found.ok() ? found->foreign : "";
+  return foreign.empty() ? ForeignDataOfOtherNames(behind.place) : foreign;
+}
+
 absl::Status RefuseOverwritten(const std::string& place,
                                const absl::StatusOr<DriveContents>& contents) {
   if (!contents.ok() || !contents->is_overwritten) return absl::OkStatus();
-  return About({kinds::kDrive, place},
-               absl::AlreadyExistsError(absl::StrCat(
-                   place, " ", contents->Describe(),
-                   ", which was written later; if that can go, remove its signature with wipefs")));
+  return About(
+      {kinds::kDrive, place},
+      absl::AlreadyExistsError(absl::StrCat(
+          place, " ", contents->Describe(),
+          ", which was written later; if that can go, remove its signature with wipefs",
+          contents->place.offset_bytes == 0 ? "" : ", through a loop device on this range")));
 }
 
 absl::StatusOr<DriveContents> InspectPciDrive(const env::DiskPlace& place, DriveSearch search) {
@@ -396,7 +332,13 @@ absl::StatusOr<DriveContents> ReadDriveContents(const env::DiskPlace& place, Dri
   if (env::nvme::IsPciDrive(place.path)) return InspectPciDrive(place, search);
   SP_ASSIGN_OR_RETURN(DriveContents contents, InspectFile(place, search));
   if (search != DriveSearch::kAll) return contents;
-  return WithContainers(std::move(contents));
+  contents = WithContainers(std::move(contents));
+  contents.foreign_behind = ForeignDataBehind(contents, place.is_range());
+  if (contents.foreign.empty()) contents.foreign = contents.foreign_behind;
+  if (contents.foreign.empty() && contents.Named() == nullptr) {
+    contents.foreign = ForeignDataOfOtherNames(place);
+  }
+  return contents;
 }
 
 absl::Status CheckNotOverwritten(const std::string& place) {
@@ -418,7 +360,13 @@ absl::Status CheckGrowsOverNothing(const std::string& place) {
   const Occupant* first = contents.ok() ? contents->Only() : nullptr;
   if (first && !first->is_journal &&
       first->size_bytes + first->spare_bytes <= contents->place.size_bytes && first->id != 0) {
-    contents = InspectFile(*parsed, DriveSearch::kAll);
+    contents = ReadDriveContents(*parsed);
+  }
+  if (contents.ok() && !contents->foreign_behind.empty()) {
+    return absl::AlreadyExistsError(
+        absl::StrCat(place, " is larger than ", contents->Describe(contents->occupants.front()),
+                     ", and the rest ", contents->foreign_behind,
+                     "; name the disk's own range, or remove that data"));
   }
   if (!contents.ok() || contents->occupants.size() < 2) return absl::OkStatus();
   return absl::AlreadyExistsError(
@@ -441,9 +389,9 @@ std::string ResolvedDiskPath(const std::string& place) {
 
 bool Overlap(const std::string& one, const std::string& other) {
   const auto ends_before = [](const env::DiskPlace& first, const env::DiskPlace& second) {
-    return first.is_range() && first.offset_bytes + first.size_bytes <= second.offset_bytes;
+    return first.offset_bytes + first.size_bytes <= second.offset_bytes;
   };
-  const env::DiskPlace a = PlaceOf(one), b = PlaceOf(other);
+  const env::DiskPlace a = env::OutermostOf(PlaceOf(one)), b = env::OutermostOf(PlaceOf(other));
   return ResolvedDiskPath(a.path) == ResolvedDiskPath(b.path) && !ends_before(a, b) &&
          !ends_before(b, a);
 }

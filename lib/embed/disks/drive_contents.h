@@ -28,6 +28,8 @@ struct Occupant {
   uint64_t offset_bytes = 0;
   uint64_t size_bytes = 0;
   uint64_t spare_bytes = 0;  // it may leave less than this unused at the end of its place
+  // Releases up to 0.2.0 enlarge an encrypted disk without recording that, so it may be this large.
+  uint64_t possible_bytes = 0;
   std::optional<chunkstore::KeyHeader> keys = {};  // of an encrypted disk, unless they are damaged
   absl::Status fault = {};      // why no node of this release could open the disk
   bool has_plain_data = false;  // a guest's data lies on it as it was written
@@ -41,6 +43,7 @@ struct DriveContents {
   env::DiskPlace place;              // with its size, also if it is the whole drive
   std::vector<Occupant> occupants;   // that overlap the place, by offset
   std::string foreign;               // "is not empty: it holds unknown data"; empty: none was seen
+  std::string foreign_behind;        // likewise, of what the only occupant would grow over
   bool is_overwritten = false;       // `foreign` is in the first block of the occupant at the start
   bool may_be_overwritten = false;   // that, or the block is lost and `foreign` may be older
   bool has_journal_remains = false;  // it looks blank, but a removed journal has left data
@@ -63,8 +66,9 @@ struct DriveContents {
 
 // kStart finds only an occupant that begins where the place does, so it proves no place blank. It
 // fails with kDataLoss if it finds none, and cannot read where a disk would have a header.
-// kOverStart also finds foreign data in the place of that occupant.
-enum class DriveSearch : uint8_t { kAll, kStart, kOverStart };
+// kOverStart also finds foreign data in the place of that occupant, and kSignatures also without
+// one.
+enum class DriveSearch : uint8_t { kAll, kStart, kOverStart, kSignatures };
 // Blocks. On a hard disk kAll can take a minute.
 absl::StatusOr<DriveContents> ReadDriveContents(const env::DiskPlace& place,
                                                 DriveSearch search = DriveSearch::kAll);
@@ -73,8 +77,9 @@ Occupant DiskAt(const std::string& place);
 // kAlreadyExists if foreign data has provably replaced the disk or journal at the start of the
 // place.
 absl::Status CheckNotOverwritten(const std::string& place);
-// kAlreadyExists if the disk at the start of the place would grow over another occupant when it is
-// opened, or over foreign data that has replaced it. Quick if that disk fills the place.
+// kAlreadyExists if the disk at the start of the place would grow over another occupant or
+// foreign data when it is opened, or if such data has replaced it. Quick if that disk fills the
+// place.
 absl::Status CheckGrowsOverNothing(const std::string& place);
 // What is no valid range is taken for a path.
 env::DiskPlace PlaceOf(const std::string& place);

@@ -92,8 +92,8 @@ bool HasEncryptedEnd(const Drive& drive, uint64_t end) {
   return end >= kMib && CiphertextBlocksAt(drive, chunkstore::SuperblockOffset(end, 1)) == 1;
 }
 
-// A key header has the size that its disk was made with. The disk has grown to the furthest end
-// that comes before `limit`, and before the start of an erased encrypted disk.
+// How far a release up to 0.2.0 may have enlarged an encrypted disk: to the furthest end that comes
+// before `limit`, and before the start of an erased encrypted disk.
 uint64_t GrownEnd(const Drive& drive, uint64_t first_end, uint64_t around, uint64_t limit) {
   std::set<uint64_t> boundaries = LikelyBoundaries(around, drive.info.size_bytes);
   boundaries.insert({first_end, limit});
@@ -110,12 +110,6 @@ uint64_t GrownEnd(const Drive& drive, uint64_t first_end, uint64_t around, uint6
 }
 
 }  // namespace
-
-bool MayNotHaveGrownTo(const Drive& drive, const Occupant& one, uint64_t at) {
-  if (!one.keys) return false;
-  const uint64_t first_end = one.offset_bytes + std::min(one.keys->size_bytes, one.size_bytes);
-  return first_end <= at && HasEncryptedEnd(drive, first_end);
-}
 
 // The disk or journal whose header this is, but for its offset. A bad sector in somebody else's
 // range is no reason to refuse this one.
@@ -227,11 +221,16 @@ std::vector<Occupant> FindOccupants(const Drive& drive, Extent range) {
     // An end that is left from another disk must not make a disk's own range cut it.
     if (one.offset_bytes == range.begin) limit = std::min(limit, range.end);
     if (one.keys && end < std::min(limit, range.end) && limit > range.begin) {
-      one.size_bytes = GrownEnd(drive, end, range.begin, limit) - one.offset_bytes;
+      one.possible_bytes = GrownEnd(drive, end, range.begin, limit) - one.offset_bytes;
+      // While its recorded end is intact, a later one may be left from another disk.
+      if (HasEncryptedEnd(drive, end)) continue;
+      one.size_bytes = one.possible_bytes;
+      if (one.offset_bytes == range.begin) one.possible_bytes = limit - range.begin;
     }
   }
-  std::erase_if(
-      found, [&](const Occupant& one) { return one.offset_bytes + one.size_bytes <= range.begin; });
+  std::erase_if(found, [&](const Occupant& one) {
+    return one.offset_bytes + std::max(one.size_bytes, one.possible_bytes) <= range.begin;
+  });
   return found;
 }
 

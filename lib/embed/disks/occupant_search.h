@@ -32,10 +32,7 @@ inline bool IsZero(std::string_view bytes) {
 
 std::optional<Occupant> HeaderAt(const Drive& drive, uint64_t offset_bytes);
 std::optional<Occupant> OccupantAtStart(const Drive& drive, Extent range);
-// Whether an encrypted disk may end before `at` after all: it has been taken to have grown, but the
-// end that it was made with is intact, so the later one may be left from another disk.
-bool MayNotHaveGrownTo(const Drive& drive, const Occupant& one, uint64_t at);
-// All that overlap the range, by offset.
+// All that overlap the range, or possibly do, by offset.
 std::vector<Occupant> FindOccupants(const Drive& drive, Extent range);
 
 }  // namespace storpool::embed::occupant_search

@@ -94,6 +94,8 @@ TEST(OverwrittenDisk, AnEncryptedOneEndsWhereItHasGrownTo) {
   write_ciphertext(256 * kMib - kEndArea, 4096);  // all that growth writes there
   EXPECT_TRUE(absl::StrContains(init("@192M+64M", false, true).message(), "may be part of"));
   EXPECT_EQ(init("@192M+64M", true, true), absl::OkStatus());
+  // That end may be an earlier disk's, so it is not enough to destroy the keys.
+  EXPECT_TRUE(absl::StrContains(erase("").message(), "@0M+64M, and may hold more"));
   write_ciphertext(63 * kMib, 2 * kMib);  // data over its former end
   for (const char* range : {"@64M+64M", "@192M+64M"}) {
     EXPECT_TRUE(absl::StrContains(init(range, true, true).message(), "@0M+256M")) << range;
@@ -101,6 +103,40 @@ TEST(OverwrittenDisk, AnEncryptedOneEndsWhereItHasGrownTo) {
   EXPECT_EQ(CheckGrowsOverNothing(drive), absl::OkStatus());
   EXPECT_EQ(erase(""), absl::OkStatus());
   for (const std::string& file : {drive, key}) std::filesystem::remove(file);
+}
+
+TEST(OverwrittenDisk, NeitherADiskNorAJournalGrowsOverForeignData) {
+  constexpr std::streamoff kMib = 1 << 20;
+  const std::string drive = absl::StrCat(testing::TempDir(), "growing", getpid());
+  const std::string flash = drive + ".flash", key = drive + ".key";
+  std::string table(512, '\0'), swap(4096, '\0');
+  table.replace(446, 16, "\0\0\0\0\x83\0\0\0\0\x08\0\0\0\0\x01\0", 16).replace(510, 2, "\x55\xaa");
+  swap.replace(1024, 6, "\x01\0\0\0\xff\x3f", 6).replace(4086, 10, "SWAPSPACE2");
+  env::PosixEntropy entropy;
+  ASSERT_EQ(CreateKeyFileIfMissing(key, entropy), absl::OkStatus());
+  const std::pair<std::streamoff, std::string> foreign[] = {
+      {0, table}, {65 * kMib, swap}, {65 * kMib, "no signature"}};
+  for (const auto& [at, bytes] : foreign) {
+    for (const std::string& source : {std::string(), key}) {
+      SCOPED_TRACE(absl::StrCat(bytes.size(), " bytes at ", at, ", key ", source));
+      for (const std::string& file : {drive, flash}) {
+        std::ofstream(file).flush();
+        std::filesystem::resize_file(file, 256 * kMib);
+      }
+      DiskInitOptions disk{.path = drive + "@1M+64M", .disk = DiskId(7), .key = source};
+      disk.journal = flash + "@1M+64M";
+      ASSERT_EQ(InitDisk(disk, entropy).status(), absl::OkStatus());
+      for (const std::string& file : {drive, flash}) std::fstream(file).seekp(at) << bytes;
+      EXPECT_EQ(CheckGrowsOverNothing(disk.path), absl::OkStatus());
+      EXPECT_EQ(SetDiskJournal(disk, entropy, {}), absl::OkStatus());
+      disk.journal = flash + "@1M+192M";
+      for (const absl::Status& status :
+           {CheckGrowsOverNothing(drive + "@1M+192M"), SetDiskJournal(disk, entropy, {})}) {
+        EXPECT_EQ(status.ok(), bytes == "no signature") << status;
+      }
+    }
+  }
+  for (const std::string& file : {drive, flash, key}) std::filesystem::remove(file);
 }
 
 }  // namespace

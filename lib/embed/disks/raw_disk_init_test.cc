@@ -158,6 +158,24 @@ TEST_F(RawDiskInit, APartitionInsideAFileSystemOfItsDriveIsPartOfIt) {
   if (!has_partitions) GTEST_SKIP() << "partitions get no device files here";
 }
 
+TEST_F(RawDiskInit, WhatAPartitionHoldsCountsForTheRangesThatItOverlaps) {
+  const std::string drive = loop_->path(), p1 = drive + "p1", p2 = drive + "p2";
+  ChangePartitions(BLKPG_ADD_PARTITION);
+  const bool has_partitions = access(p2.c_str(), R_OK) == 0;
+  if (has_partitions) {
+    std::fstream(p2).seekp(1024) << std::string("\x01\0\0\0\xff\x0f", 6);
+    std::fstream(p2).seekp(4086) << "SWAPSPACE2";
+    for (const char* range : {"", "@8M+48M", "@40M+16M"}) {
+      EXPECT_TRUE(ReadDriveContents(PlaceOf(drive + range))->foreign.starts_with("overlaps " + p2));
+      EXPECT_TRUE(Overlap(drive + range, p2)) << range;
+    }
+    EXPECT_TRUE(ReadDriveContents(PlaceOf(drive + "@0+24M"))->is_blank());
+    EXPECT_FALSE(Overlap(drive + "@0+32M", p2) || Overlap(p1, p2));
+  }
+  ChangePartitions(BLKPG_DEL_PARTITION);
+  if (!has_partitions) GTEST_SKIP() << "partitions get no device files here";
+}
+
 TEST_F(RawDiskInit, ASizeMakesNoSense) {
   options_.size_bytes = kSize;
   const absl::Status status = Init();
@@ -189,6 +207,8 @@ TEST_F(RawDiskInit, AMountedOneIsRefusedEvenByForce) {
   const absl::Status status = Init();
   EXPECT_TRUE(absl::IsFailedPrecondition(status) && Says(status, "in use (mounted")) << status;
   EXPECT_TRUE(Says(status, loop_->path())) << status;
+  options_.path = env::OutermostOf({loop_->path()}).path + "@1M+48M";
+  EXPECT_TRUE(Says(Init(), "as " + loop_->path() + ", is in use (mounted")) << Init();
   EXPECT_EQ(umount(folder.c_str()), 0);
   rmdir(folder.c_str());
   EXPECT_EQ(

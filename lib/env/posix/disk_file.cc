@@ -158,6 +158,18 @@ absl::Status CheckUnclaimed(const std::string& path, const std::string& text) {
   }
 }
 
+// Neither does a mount show under another name. A drive is claimed also by partitions that the
+// place does not touch, so its partitions are asked instead.
+absl::Status CheckOtherNamesUnclaimed(const DiskPlace& place, const std::string& text) {
+  for (const DiskPlace& name : OtherNamesOf(place)) {
+    if (!ContainerOf(name.path) || HasPartitions(name.path)) continue;
+    const absl::Status status =
+        CheckUnclaimed(name.path, absl::StrCat(text, ", as ", name.path, ","));
+    if (IsInUse(status)) return status;
+  }
+  return absl::OkStatus();
+}
+
 absl::Status CutToRange(const DiskPlace& place, const std::string& text, OpenedDisk* disk) {
   const uint64_t end = place.offset_bytes + place.size_bytes;
   if (end > disk->info.size_bytes) {
@@ -183,6 +195,7 @@ absl::StatusOr<OpenedDisk> OpenDisk(const std::string& text, const DiskOptions& 
   if (!disk.is_block_device && !S_ISREG(file.st_mode)) {
     return absl::InvalidArgumentError(absl::StrCat(path, " is neither a file nor a block device"));
   }
+  if (!options.is_only_read) SP_RETURN_IF_ERROR(CheckOtherNamesUnclaimed(*place, text));
   const int exclusive = disk.is_block_device && !place->is_range() ? O_EXCL : 0;
   const int use = options.is_only_read ? O_RDONLY : O_RDWR;
   Fd fd(open(path.c_str(), use | O_DIRECT | O_CLOEXEC | exclusive));

@@ -138,15 +138,21 @@ std::optional<DiskPlace> ContainerOf(const std::string& path) {
   return DiskPlace{backing, loop.lo_offset, size_bytes};
 }
 
-std::vector<DiskPlace> OtherNamesOf(const DiskPlace& place) {
+DiskPlace OutermostOf(const DiskPlace& place) {
   DiskPlace outer{place.path, place.offset_bytes, place.is_range() ? place.size_bytes : kNoEnd};
   while (const std::optional<DiskPlace> at = ContainerOf(outer.path)) {
-    if (outer.offset_bytes >= at->size_bytes) return {};
+    if (outer.offset_bytes >= at->size_bytes) break;
     outer = {at->path, at->offset_bytes + outer.offset_bytes,
              std::min(outer.size_bytes, at->size_bytes - outer.offset_bytes)};
   }
+  return outer;
+}
+
+bool HasPartitions(const std::string& path) { return !PartitionsOf(path).empty(); }
+
+std::vector<DiskPlace> OtherNamesOf(const DiskPlace& place) {
   std::vector<DiskPlace> names;
-  AddWithInnerNames(outer, names);
+  AddWithInnerNames(OutermostOf(place), names);
   std::erase_if(names, [&place](const DiskPlace& name) {
     struct stat one, other;
     return stat(place.path.c_str(), &one) != 0 || stat(name.path.c_str(), &other) != 0 ||
@@ -156,7 +162,7 @@ std::vector<DiskPlace> OtherNamesOf(const DiskPlace& place) {
 }
 
 void RereadPartitions(const DiskPlace& place) {
-  if (place.offset_bytes != 0 || PartitionsOf(place.path).empty()) return;
+  if (place.offset_bytes != 0 || !HasPartitions(place.path)) return;
   const int fd = open(place.path.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0) return;
   ioctl(fd, BLKRRPART);

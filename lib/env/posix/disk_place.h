@@ -27,6 +27,10 @@ absl::StatusOr<DiskPlace> ParseDiskPlace(const std::string& text);
 
 // Which bytes of its drive a partition is, or of its backing file a loop device.
 std::optional<DiskPlace> ContainerOf(const std::string& path);
+// The place as a range of the outermost drive or file, which may reach beyond the end of that.
+DiskPlace OutermostOf(const DiskPlace& place);
+// Whether the kernel lists partitions of it.
+bool HasPartitions(const std::string& path);
 // The bytes of the place, or a part of them, in other files and devices. These places need not be
 // whole MiBs, and may reach beyond the end.
 std::vector<DiskPlace> OtherNamesOf(const DiskPlace& place);
