@@ -99,11 +99,13 @@ std::vector<Finding::Remedy> RemediesForDivergence(const std::string& address,
                                                    const std::string& folder,
                                                    const std::string& machine) {
   const std::string path = folder.empty() ? "FOLDER" : folder;
-  return {remedy::Make("if the other daemons serve, give up what only this one knows, and let it "
-                       "join again with an empty directory (by itself, or with 'metadata add' on a "
-                       "host that was set up by hand)",
-                       {{"storpoolctl metadata remove $0 force", address},
-                        {Do::STOP, {remedy::kMetadata}},
+  // It is stopped first, because its etcd member may keep the others from having a leader.
+  return {remedy::Make("if the other daemons have a quorum, give up what only this one knows, and "
+                       "let it join again with an empty directory (by itself, or with 'metadata "
+                       "add' on a host that was set up by hand)",
+                       {{Do::STOP, {remedy::kMetadata}},
+                        "sleep 15",
+                        {"storpoolctl metadata remove $0 force", address},
                         {"mv -T --backup=numbered $0 $0.old", path},
                         {Do::START, {remedy::kMetadata}}},
                        machine),

@@ -138,9 +138,14 @@ class EtcdFaultsTest(unittest.TestCase):
         for number in range(20):
             cluster.change(f"instead{number}")
         ahead.start()
-        self.wait_for_text("knows changes that the others lack", "explain")
+        # Depending on etcd's elections, a leader reports it, or none is left and this daemon does.
+        advice = self.wait_for_text("was started from an image", "explain")
         self.assertTrue(ahead.running())
-        self.assertIn("storpoolctl metadata remove", ahead.log_tail())
+        removal = re.search(r"stop storpool_metadata\n(.*\n.*metadata remove .*)", advice)[1]
+        self.assertIn(cluster.addresses[ahead.number], removal)
+        ahead.stop()
+        self.shell(removal)
+        self.wait_for_votes(2)
 
     def test_a_member_with_damaged_data_rejoins(self):
         self.share(3)

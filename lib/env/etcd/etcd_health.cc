@@ -38,6 +38,13 @@ std::vector<std::string> AlarmsIn(const etcd::StatusResponse& answer) {
   return alarms;
 }
 
+bool FitOneLog(EtcdProgress one, EtcdProgress other) {
+  if (one.applied > other.applied) std::swap(one, other);
+  return one.applied == 0 ||
+         (one.revision <= other.revision &&
+          static_cast<uint64_t>(other.revision - one.revision) <= other.applied - one.applied);
+}
+
 absl::StatusOr<std::unique_ptr<EtcdHealth>> EtcdHealth::Make(Reactor& reactor,
                                                              const EtcdOptions& options) {
   auto members = MembersOf(options);
@@ -56,7 +63,19 @@ EtcdHealth::EtcdHealth(Reactor& reactor, std::vector<EtcdMember> members)
 
 EtcdHealth::~EtcdHealth() = default;
 
+// One round is no proof, because a member does not read the two numbers at the same instant.
+void EtcdHealth::CompareLogs() {
+  for (Known& member : known_) {
+    const auto differing = std::ranges::count_if(
+        known_, [&](const Known& other) { return !FitOneLog(member.progress, other.progress); });
+    const bool is_apart = 2 * static_cast<size_t>(differing) > known_.size();
+    member.health.diverged = std::exchange(member.was_apart, is_apart) && is_apart;
+  }
+  for (Known& member : known_) member.progress = {};
+}
+
 void EtcdHealth::AskAll() {
+  CompareLogs();
   for (size_t i = 0; i < members_.size(); ++i) {
     questions_.Ask<etcd::StatusResponse>(
         members_[i], "Maintenance/Status", etcd::StatusRequest(),
@@ -82,6 +101,7 @@ void EtcdHealth::OnStatus(Known& member, const grpc::Status& status,
   health.alarms = AlarmsIn(answer);
   if (!status.ok()) return;
   member.id = answer.header().member_id();
+  member.progress = {answer.raftappliedindex(), answer.header().revision()};
   health.learner = answer.islearner();
   if (health.learner || health.lacks_leader || !health.alarms.empty()) ask_.StartIn(kAskSoon);
   health.used_bytes = static_cast<uint64_t>(answer.dbsizeinuse());

@@ -33,6 +33,9 @@ struct EtcdMemberHealth {
   bool leads = false;
   bool lacks_leader = false;  // it answers, and has no majority with it
   bool learner = false;
+  // It has applied other entries than most members. etcd does not notice that by itself; it follows
+  // when a member was started from an image.
+  bool diverged = false;
   std::string version;
   uint64_t database_bytes = 0;
   uint64_t used_bytes = 0;  // without free pages
@@ -42,6 +45,13 @@ struct EtcdMemberHealth {
 
 // "NOSPACE", "CORRUPT": the alarms of all members, as the one that answered knows them.
 std::vector<std::string> AlarmsIn(const etcd::StatusResponse& answer);
+
+struct EtcdProgress {
+  uint64_t applied = 0;  // entries of its log; 0: unknown
+  int64_t revision = 0;
+};
+// Whether two members may have applied the same log: an entry raises the revision by one at most.
+bool FitOneLog(EtcdProgress one, EtcdProgress other);
 
 class EtcdHealth {
  public:
@@ -59,10 +69,13 @@ class EtcdHealth {
     EtcdMemberHealth health;
     uint64_t id = 0;  // 0: it has not answered yet
     bool asked = false;
+    EtcdProgress progress;
+    bool was_apart = false;  // from most members, in the last round
   };
 
   EtcdHealth(Reactor& reactor, std::vector<EtcdMember> members);
   void AskAll();
+  void CompareLogs();
   void OnStatus(Known& member, const grpc::Status& status, const etcd::StatusResponse& answer);
   void OnMemberList(const etcd::MemberListResponse& answer);
 

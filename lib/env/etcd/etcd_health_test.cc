@@ -60,5 +60,14 @@ TEST_F(EtcdHealthTest, SaysWhoIsAwayAndWhoHasNoMajority) {
   EXPECT_TRUE(health_->members()[0].lacks_leader);
 }
 
+TEST(EtcdProgressTest, RevisionsOfOneLogDifferByAtMostItsEntries) {
+  for (const EtcdProgress other : {EtcdProgress{80, 66}, {90, 66}, {90, 76}, {53, 39}, {0, 0}}) {
+    EXPECT_TRUE(FitOneLog({80, 66}, other)) << other.applied << " " << other.revision;
+  }
+  for (const EtcdProgress other : {EtcdProgress{80, 43}, {90, 65}, {90, 77}, {53, 37}}) {
+    EXPECT_FALSE(FitOneLog({80, 66}, other)) << other.applied << " " << other.revision;
+  }
+}
+
 }  // namespace
 }  // namespace storpool::env

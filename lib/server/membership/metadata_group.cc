@@ -67,6 +67,10 @@ MetadataStatusAnswer EtcdMetadataGroup::Status() const {
     one.set_database_bytes(member.database_bytes);
     one.set_quota_bytes(member.quota_bytes);
     for (const std::string& alarm : member.alarms) one.add_alarms(alarm);
+    for (MetadataStatusAnswer::Daemon& daemon : *answer.mutable_daemons()) {
+      if (!member.diverged || daemon.name() != member.name) continue;
+      daemon.set_diverged("its etcd member has applied other entries than the other members");
+    }
   }
   AddFaultTolerance(answer);
   return answer;
