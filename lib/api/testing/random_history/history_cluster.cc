@@ -352,7 +352,9 @@ void HistoryCluster::Repair() {
 
 void HistoryCluster::RestartNodes() {
   for (metadata::FakeNode* node : nodes_) {
-    if (node->up() && node->registered) node->Start();
+    if (!node->up() || !node->registered) continue;
+    node->Kill(true);
+    node->Start();
   }
 }
 
