@@ -181,11 +181,58 @@ TEST_F(BackupFailBackTest, TheNextFailoverHasWhatWasSentBack) {
     site_.Work();  // The schedule backs up the outdated volume.
     SendBack();
     second_.Work();
-    ASSERT_THAT(FailBack(), testing::HasSubstr("a backup has begun"));
+    ASSERT_THAT(FailBack(), testing::HasSubstr("a backup follows"));
     site_.Work();
     FailOverAgain();
     EXPECT_TRUE(Read(second_, "a") == sent_.back()) << has_schedule;
   }
+}
+
+TEST_F(BackupFailBackTest, VolumesThatWereBackedUpApartStayApart) {
+  site_.Create("b", kBytes, {});
+  BackUp(site_, "b");
+  Run(second_, "kind: FAIL_OVER volumes: 'b'");
+  Run(second_, "kind: SEND_BACK volumes: 'a' volumes: 'b'");
+  Run(site_, "kind: FAIL_BACK volumes: 'a' volumes: 'b'");
+  Pass(site_);
+  EXPECT_THAT(Try(second_, "kind: PLAN_FAIL_OVER volumes: 'b'"),
+              testing::AllOf(testing::HasSubstr("would be renamed"),
+                             testing::Not(testing::HasSubstr("volume a"))));
+}
+
+TEST_F(BackupFailBackTest, TheBackupAfterAFailBackWaitsForAPausedLocation) {
+  site_.cluster().metadata().TakeImage();
+  BackUp(site_);
+  site_.RollBack();
+  ASSERT_THAT(site_.FindingKinds(), testing::Contains("backup-paused"));
+  ASSERT_THAT(FailBack(), testing::StartsWith("OK"));
+  site_.RestartBridge();
+  site_.ResumeLocation();
+  Pass(site_);
+  FailOverAgain();
+  EXPECT_TRUE(Read(second_, "a") == sent_.back());
+}
+
+TEST_F(BackupFailBackTest, OfTwoVolumesInOneSendBackThatOfTheLaterFailoverCounts) {
+  Do<VolumeUpdateRequest>(second_, "name: 'a' rename: 'drill'");
+  Run(second_, "kind: FAIL_OVER");
+  for (const char* volumes : {"volumes: 'a' volumes: 'drill'", "volumes: 'drill' volumes: 'a'"}) {
+    const std::string real = Write(second_, "a");
+    Run(second_, absl::StrCat("kind: SEND_BACK ", volumes));
+    EXPECT_THAT(FailBack(), testing::StartsWith("OK"));
+    EXPECT_TRUE(Read(site_, "a") == real);
+  }
+  Run(second_, "kind: SEND_BACK volumes: 'drill'");
+  EXPECT_THAT(FailBack(), testing::HasSubstr("from before its last failover"));
+}
+
+TEST_F(BackupFailBackTest, AFailoverThatCannotBeMarkedWarns) {
+  Do<VolumeDeleteRequest>(second_, "name: 'a'");
+  target_.SetDown(true);
+  EXPECT_THAT(Try(second_, "kind: FAIL_OVER force: true"), testing::HasSubstr("cannot be marked"));
+  target_.SetDown(false);
+  Pass(second_, 2);
+  EXPECT_THAT(FailBack(), testing::HasSubstr("from before its last failover"));
 }
 
 TEST_F(BackupFailBackTest, AVolumeThatHasLeftItsParentIsSentWhole) {

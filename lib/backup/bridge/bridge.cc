@@ -169,6 +169,8 @@ std::string Bridge::UpkeepSignature() const {
       absl::StrAppend(&signature, " ", id, job.error().empty());
     }
     if (job.request().kind() == JobKind::SEND_BACK) absl::StrAppend(&signature, " send ", id);
+    if (job.request().kind() == JobKind::FAIL_BACK)
+      absl::StrAppend(&signature, " back ", id, job.state());
   }
   return signature;
 }
@@ -205,6 +207,9 @@ absl::Status Bridge::KeepUp() {
   if (tasks_.empty()) status.Update(DetachUnused());
   if (may_delete) status.Update(DeleteUnneeded(cluster_, locations_, inventory));
   bool took_snapshots = false;
+  for (const auto& [key, location] : locations_) {
+    status.Update(BackUpFailedBack(cluster_, location, inventory));
+  }
   status.Update(RunSchedules(cluster_, locations_, inventory, took_snapshots));
   if (took_snapshots) upkeep_signature_.clear();  // Older ones have expired.
   status.Update(Follow(inventory.copies));

@@ -24,6 +24,12 @@ Age AgeOf(const BackupInfo& changes) {
   return {std::max(changes.origin_order(), NumberOfGlobalId(changes.origin_id())), changes.order()};
 }
 
+// Among the changes of one cluster: a later `site sendBack`, then the volume of a later failover.
+std::pair<uint64_t, uint64_t> PositionOf(const BackupInfo& changes) {
+  return {changes.group().empty() ? changes.order() : NumberOfGlobalId(changes.group()),
+          NumberOfSeries(changes.series())};
+}
+
 struct Applied {
   std::string origin_series;
   Age age;
@@ -195,7 +201,7 @@ class FailBackPlan {
     std::map<std::string, const BackupInfo*> last_sent;  // by cluster
     for (const BackupInfo* info : Candidates(step, /*needs_group=*/true)) {
       const BackupInfo*& last = last_sent[ClusterOf(info->series())];
-      if (last == nullptr || info->order() > last->order()) last = info;
+      if (last == nullptr || PositionOf(*info) > PositionOf(*last)) last = info;
     }
     const BackupInfo* newest = nullptr;
     const BackupInfo* rival = nullptr;  // neither older nor newer
@@ -273,6 +279,9 @@ class FailBackPlan {
                                             AgeOf(info).first < AgeOf(changes).first;
         if (!counts(name, info.origin_series())) continue;
         if (is_of_earlier_failover && !is_same_cluster(name)) continue;
+        if (name != changes.series() && !info.unfinished() && is_same_cluster(name) &&
+            PositionOf(info) < PositionOf(changes))
+          continue;
         add({info.order(), info.unfinished() ? Send::kUploading : Send::kComplete, name});
       }
     }
@@ -362,15 +371,21 @@ class FailBackPlan {
     }
   }
 
-  // Release 0.2.0 sets no marks. Its holds tell, unless both failovers have taken the same backup.
+  // Release 0.2.0 sets no marks. Its holds tell, unless both failovers took the same backup.
   bool HasFailedOverSince(const FailBackStep& step) const {
     const BackupInfo& changes = step.changes;
     const Location& location = slice_.location;
-    const auto is_later = [&](const SendMark& mark) {
-      return mark.is_failover() && ClusterOf(mark.series) == ClusterOf(changes.series()) &&
-             NumberOfSeries(mark.series) > NumberOfSeries(changes.series()) &&
-             IsOriginOf(step, mark.origin);
+    const auto is_later = [&](const std::string& series, const std::string& origin) {
+      return ClusterOf(series) == ClusterOf(changes.series()) &&
+             NumberOfSeries(series) > NumberOfSeries(changes.series()) && IsOriginOf(step, origin);
     };
+    for (const SendMark& mark : location.send_marks()) {
+      if (is_later(mark.series, mark.origin)) return true;
+    }
+    for (const auto& [name, series] : location.series()) {
+      const auto& backups = series.index.backups();
+      if (!backups.empty() && is_later(name, backups[0].origin_series())) return true;
+    }
     const auto has_origin_after = [&](const std::string& name, uint64_t order) {
       const auto series = location.series().find(name);
       return series != location.series().end() &&
@@ -379,8 +394,7 @@ class FailBackPlan {
              });
     };
     const std::string own = SeriesOf(slice_.cluster.uuid(), step.volume.id(), false);
-    return std::ranges::any_of(location.send_marks(), is_later) ||
-           has_origin_after(changes.origin_series(), AgeOf(changes).first) ||
+    return has_origin_after(changes.origin_series(), AgeOf(changes).first) ||
            (own != changes.origin_series() && has_origin_after(own, 0));
   }
 

@@ -1,13 +1,11 @@
 // The last step of a failback, which changes the volumes.
 #include <algorithm>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "lib/backup/bridge/failback.h"
-#include "lib/backup/bridge/upkeep.h"
 #include "lib/backup/bridge/work_volume.h"
 #include "lib/backup/state/jobs.h"
 #include "lib/base/assign_or_return.h"
@@ -52,6 +50,7 @@ absl::Status Apply(const Slice& slice, int index, const BackupInfo& changes) {
     VolumeUpdateRequest update = Publication(work.name(), item.volume());
     AddSettings(changes, {}, update);
     AddFailedBackTag(changes, *update.mutable_tags());
+    SetTag(*update.mutable_tags(), kDueTag, slice.location.key());
     SP_RETURN_IF_ERROR(slice.cluster.Call(update).status());
     AddResult(slice.job,
               absl::StrCat("the new volume ", item.volume(), " holds ", slice.Describe(changes)));
@@ -65,6 +64,8 @@ absl::Status Apply(const Slice& slice, int index, const BackupInfo& changes) {
   VolumeUpdateRequest record;
   record.set_name(item.volume());
   AddFailedBackTag(changes, *record.mutable_tags());
+  // Its newest backup, which the next failover would take, lacks all work of the second site.
+  SetTag(*record.mutable_tags(), kDueTag, slice.location.key());
   SP_RETURN_IF_ERROR(slice.cluster.Call(record).status());
   VolumeUpdateRequest update =
       Publication(work.name(), absl::StrCat("failback@", NumberOfGlobalId(work.global_id())));
@@ -73,24 +74,6 @@ absl::Status Apply(const Slice& slice, int index, const BackupInfo& changes) {
   const std::string subject = "volume " + stale.volume().name();
   AddResult(slice.job, absl::StrCat(subject, " holds ", slice.Describe(changes)));
   AddResult(slice.job, absl::StrCat(subject, " has failed back; its former content is ", kept_in));
-  return absl::OkStatus();
-}
-
-// Until then the newest backups, which the next failover takes, lack all work of the second site.
-absl::Status BackUpItems(const Slice& slice) {
-  std::set<uint64_t> volumes;
-  for (const BackupJob::Item& item : slice.job.items()) {
-    volumes.insert(item.volume_id() != 0 ? item.volume_id()
-                                         : NumberOfGlobalId(item.work().global_id()));
-  }
-  const absl::Status started = BackUpNow(slice.cluster, slice.location, volumes);
-  if (absl::IsCancelled(started) || absl::IsUnavailable(started)) return started;
-  AddResult(slice.job,
-            started.ok()
-                ? "a backup has begun; keep the other site's volumes until 'backup list' shows it"
-                : absl::StrCat("warning: make a backup now, or the next failover lacks these "
-                               "changes; none could be started: ",
-                               started.message()));
   return absl::OkStatus();
 }
 
@@ -145,7 +128,9 @@ absl::StatusOr<bool> ApplyFailBack(const Slice& slice) {
                         absl::StrCat(status.message(), "; the volumes before ", changes.volume(),
                                      " have failed back, and the same command does the rest"));
   }
-  SP_RETURN_IF_ERROR(BackUpItems(slice));
+  AddResult(job,
+            "a backup follows; keep the other site's volumes until 'backup list' here shows a new "
+            "backup of each, made by this cluster, as ok");
   return true;
 }
 

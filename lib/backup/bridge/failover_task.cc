@@ -85,7 +85,7 @@ absl::StatusOr<uint64_t> CloneCopy(const Slice& slice, const std::string& name, 
 // Once a volume may have been cloned, the job's items say which copies were chosen.
 absl::Status CloneItems(const Slice& slice, const std::vector<Copy>& copies) {
   SP_ASSIGN_OR_RETURN(const std::vector<Volume> volumes, slice.cluster.Volumes());
-  bool can_hold = slice.location.is_readable();
+  bool is_marked = slice.location.is_readable(), can_hold = true;
   for (const BackupJob::Item& item : slice.job.items()) {
     const auto copy = std::ranges::find(copies, item.volume_id(),
                                         [](const Copy& one) { return one.snapshot.id(); });
@@ -94,12 +94,18 @@ absl::Status CloneItems(const Slice& slice, const std::vector<Copy>& copies) {
     SP_ASSIGN_OR_RETURN(const Volume* occupant, FindOccupant(slice.cluster, volumes, name, &*copy));
     SP_ASSIGN_OR_RETURN(const uint64_t clone, CloneCopy(slice, name, *copy, occupant));
     // The upkeep repeats both. Without a hold, more may have to be sent back.
-    can_hold =
-        can_hold &&
+    is_marked =
+        is_marked &&
         slice.location.AddSendMark(slice.location.MarkOfFailover(clone, copy->of.series())).ok();
+    can_hold = can_hold && is_marked;
     const BackupInfo* origin = slice.location.Find(copy->of.series(), copy->of.id());
     if (origin == nullptr || !can_hold) continue;
     can_hold = slice.location.AddHold(slice.location.HoldOn(*origin, /*is_origin=*/true)).ok();
+  }
+  if (!is_marked) {
+    AddResult(slice.job,
+              "warning: this failover cannot be marked at the location yet; until it is, or 'site "
+              "sendBack' has completed, a failback would apply changes of an earlier one");
   }
   slice.job.clear_items();
   return absl::OkStatus();

@@ -1,6 +1,7 @@
 // Takes the snapshots and starts the backups that schedules ask for.
 #include <algorithm>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -154,24 +155,43 @@ class BackupStarter {
 
 }  // namespace
 
-absl::Status BackUpNow(Cluster& cluster, const Location& location, std::set<uint64_t> volumes) {
-  Inventory inventory;
-  SP_ASSIGN_OR_RETURN(inventory.volumes, cluster.Volumes());
-  const auto is_due = [&](const Volume* one) { return volumes.contains(one->id()); };
-  const std::map<std::string, BackupSchedule> schedules = cluster.state().schedules;
-  for (const auto& [name, schedule] : schedules) {
+absl::Status BackUpFailedBack(Cluster& cluster, const Location& location,
+                              const Inventory& inventory) {
+  if (!location.is_readable() || location.record().paused()) return absl::OkStatus();
+  std::set<const Volume*> due;
+  for (const Volume& volume : inventory.volumes) {
+    if (TagValue(volume.tags(), kDueTag) == location.key()) due.insert(&volume);
+  }
+  if (due.empty()) return absl::OkStatus();
+  absl::Status status;
+  const auto start = [&](const BackupSchedule* schedule, const VolumeGroup& group) {
+    const absl::Status started = StartBackup(cluster, location, schedule, group);
+    status.Update({started.code(), absl::StrCat("backup after a failback: ", started.message())});
+    for (const Volume* volume : group) {
+      if (due.erase(volume) == 0 || !started.ok()) continue;
+      VolumeUpdateRequest untag;
+      untag.set_name(ByGlobalId(volume->global_id()));
+      SetTag(*untag.mutable_tags(), kDueTag, "");
+      status.Update(cluster.Call(untag).status());
+    }
+  };
+  for (const auto& [name, schedule] : std::map(cluster.state().schedules)) {
     if (schedule.location() != location.key()) continue;
     for (const auto& [key, group] : SelectedGroups(schedule, inventory)) {
-      if (std::ranges::none_of(group, is_due)) continue;
-      SP_RETURN_IF_ERROR(StartBackup(cluster, location, &schedule, group));
-      for (const Volume* one : group) volumes.erase(one->id());
+      if (std::ranges::any_of(group, [&](auto* one) { return due.contains(one); }))
+        start(&schedule, group);
     }
   }
-  VolumeGroup others;
-  for (const Volume& volume : inventory.volumes) {
-    if (is_due(&volume)) others.push_back(&volume);
+  std::map<std::string, VolumeGroup> groups;
+  for (const Volume* volume : due) {
+    const auto series = location.series().find(SeriesOf(cluster.uuid(), volume->id(), false));
+    const bool has_backup =
+        series != location.series().end() && !series->second.index.backups().empty();
+    groups[has_backup ? series->second.index.backups().rbegin()->group() : GroupKeyOf(*volume)]
+        .push_back(volume);
   }
-  return others.empty() ? absl::OkStatus() : StartBackup(cluster, location, nullptr, others);
+  for (const auto& [key, group] : groups) start(nullptr, group);
+  return status;
 }
 
 absl::Status RunSchedules(Cluster& cluster, const Locations& locations, const Inventory& inventory,

@@ -5,8 +5,6 @@
 // interval is not made up for. Nothing is deleted for a location or schedule that is paused.
 #pragma once
 
-#include <cstdint>
-#include <set>
 #include <vector>
 
 #include "lib/backup/bridge/copies.h"
@@ -24,9 +22,9 @@ struct Inventory {
 // All go on after an error, and return the first. RunSchedules sets `took_snapshots`.
 absl::Status RunSchedules(Cluster& cluster, const Locations& locations, const Inventory& inventory,
                           bool& took_snapshots);
-// Backs up these volumes at once: as part of the location's schedules, or else in a job of their
-// own.
-absl::Status BackUpNow(Cluster& cluster, const Location& location, std::set<uint64_t> volumes);
+// Backs up the volumes with kDueTag, each with the group that its schedule or last backup gives it.
+absl::Status BackUpFailedBack(Cluster& cluster, const Location& location,
+                              const Inventory& inventory);
 absl::Status DeleteUnneeded(Cluster& cluster, const Locations& locations,
                             const Inventory& inventory);
 // Holds the backups of other clusters that this one needs, and no others.

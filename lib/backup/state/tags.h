@@ -41,6 +41,8 @@ inline constexpr char kReplicaTag[] = "backup-replica";
 inline constexpr char kOriginTag[] = "backup-origin";
 // On a volume that has failed back: "ORIGIN-SERIES:ORIGIN-ORDER:ORDER" of the changes.
 inline constexpr char kFailedBackTag[] = "backup-failed-back";
+// The key of the location at which it has had no backup since it failed back.
+inline constexpr char kDueTag[] = "backup-due";
 
 // Empty, and 0, if there is no such tag.
 std::string TagValue(const Tags& tags, const std::string& name);
