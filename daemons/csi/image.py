@@ -23,7 +23,8 @@ OWN = ("storpool_csi", "storpool_pod", "storpool_metadata", "storpool_node", "st
 TOOLS = {"util-linux": ["blkdiscard", "blkid", "wipefs"],
          "e2fsprogs": ["e2fsck", "mke2fs", "resize2fs"],
          "xfsprogs": ["mkfs.xfs", "xfs_growfs"], "etcd-server": ["etcd"], "kmod": ["modprobe"],
-         "smartmontools": ["smartctl"], "sed": ["sed"], "coreutils": ["cat", "ls", "mv", "rm"]}
+         "smartmontools": ["smartctl"], "sed": ["sed"],
+         "coreutils": ["cat", "dd", "ls", "mv", "rm", "sleep"]}
 CURL = "libcurl.so.4"  # loaded at run time, so ldd does not list it
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 

@@ -10,6 +10,8 @@
 #include <vector>
 
 #include "absl/strings/str_split.h"
+#include "lib/embed/disks/disk_init.h"
+#include "lib/env/posix/posix_entropy.h"
 #include "lib/remedy/refusal.h"
 
 namespace storpool::host {
@@ -23,7 +25,7 @@ embed::DriveVerdict VerdictOf(const std::string& place) {
   return embed::Judge(embed::ReadDriveContents(embed::PlaceOf(place)), {});
 }
 
-void RunRemedyOfPod(const std::string& place) {
+std::string RemedyOfPod(const std::string& place) {
   HostPlan plan;
   HostDisk& disk = plan.disks.emplace_back();
   disk.path = place;
@@ -34,9 +36,12 @@ void RunRemedyOfPod(const std::string& place) {
   pod.set_kind(Runner::STORAGE_POD);
   const absl::Status refusal =
       remedy::RenderForCaller(TakeEnrollment(enrollment, /*erase=*/false, plan), pod);
-  ASSERT_EQ(remedy::RemediesOf(refusal).size(), 1) << refusal;
-  const std::vector<std::string> parts =
-      absl::StrSplit(remedy::RemediesOf(refusal)[0].text(), '\'');
+  EXPECT_EQ(remedy::RemediesOf(refusal).size(), 1) << refusal;
+  return remedy::RemediesOf(refusal).at(0).text();
+}
+
+void RunRemedyOfPod(const std::string& place) {
+  const std::vector<std::string> parts = absl::StrSplit(RemedyOfPod(place), '\'');
   for (size_t quoted = 1; quoted < parts.size(); quoted += 2) ASSERT_TRUE(Shell(parts[quoted]));
 }
 
@@ -50,6 +55,16 @@ TEST(PlanTest, APodsRemedyFreesARangeAndKeepsWhatIsBesideIt) {
     EXPECT_TRUE(VerdictOf(range).is_blank()) << VerdictOf(range).Describe();
     EXPECT_EQ(std::ifstream(drive).seekg((8 << 20) - 1).get(), 'x');
   }
+}
+
+TEST(PlanTest, APodsRemedyNamesAllOfADiskThatBeginsWithItsRange) {
+  const std::string drive = testing::TempDir() + "/larger";
+  env::PosixEntropy entropy;
+  const embed::DiskInitOptions other{
+      .path = drive, .disk = DiskId(7), .cluster = {1}, .size_bytes = 128 << 20, .sparse = true};
+  ASSERT_EQ(embed::InitDisk(other, entropy).status(), absl::OkStatus());
+  const std::string remedy = RemedyOfPod(drive + "@0+64M");
+  EXPECT_NE(remedy.find(drive + "@0M+128M"), std::string::npos) << remedy;
 }
 
 }  // namespace

@@ -113,6 +113,8 @@ class ManifestsTest(unittest.TestCase):
                         glob.glob(f"{folder}/root/lib/*/libcurl.so.4")[0]):
             for library in re.findall(r"(/\S+) \(0x", said_by("ldd", program)):
                 self.assertTrue(os.path.exists(f"{folder}/root{library}"), library)
+        for name in ("blkdiscard", "dd", "mv", "sleep", "wipefs"):  # Remedies run these in pods.
+            self.assertTrue(glob.glob(f"{folder}/root/**/*bin/{name}", recursive=True), name)
         self.assertIn(VERSION, said_by(f"{folder}/root{entry}", "--version"))
 
 
