@@ -86,7 +86,8 @@ class Standalone final : public Appliance {
     if (is_new) SP_RETURN_IF_ERROR(CreateCluster());
     SP_RETURN_IF_ERROR(StartMetadata());
     const auto disks = PrepareDisks(is_new);
-    if (is_new && absl::IsAlreadyExists(disks.status())) {
+    if (is_new && absl::IsAlreadyExists(disks.status()) &&
+        ErrorReason(disks.status()) == reasons::kDiskOfOtherCluster) {
       return WithPayloadsOf(disks.status(),
                             absl::AlreadyExistsError(absl::StrCat(
                                 disks.status().message(),

@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "lib/base/reasons.h"
 #include "lib/chunkstore/chunk_store_impl.h"
 
 namespace storpool::chunkstore {
@@ -91,9 +92,10 @@ Task RunOpen(const ChunkStore::Options& options, const ClusterUuid& cluster,
   Superblock s;
   SP_RETURN_CO(co_await ReadSuperblocks(options.device, options.pool, &s));
   if (!std::equal(cluster.begin(), cluster.end(), std::begin(s.cluster))) {
-    co_return absl::FailedPreconditionError(
-        "disk " + std::to_string(s.disk) +
-        " belongs to another cluster: return it there; it may hold the only copy of some data");
+    co_return Because(reasons::kDiskOfOtherCluster,
+                      absl::FailedPreconditionError("disk " + std::to_string(s.disk) +
+                                                    " belongs to another cluster: return it there; "
+                                                    "it may hold the only copy of some data"));
   }
   SP_RETURN_CO(CheckGeometry(s, options.device.info()));
   if (options.budget_bytes < kBudgetBytesMin) {

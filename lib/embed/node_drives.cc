@@ -193,19 +193,29 @@ void NodeDrives::Locate(env::Device& device, bool on, absl::AnyInvocable<void(ab
   look_.StartIn(kLookWhileAsking);
 }
 
-env::BackgroundCall<NodeDrives::Unsealed> NodeDrives::Unseal(
-    const chunkstore::KeyArea& area) const {
-  return env::BackgroundCall<Unsealed>([area, first = options_.disk_key,
-                                        current = options_.current_disk_key] {
-    const std::string sources = current ? current() : first;
-    const bool runs_program = sources.find("command:") != std::string::npos;
-    return Unsealed{UnsealDiskKey(area, sources), runs_program ? kCheckKeyProgram : kCheckKeyFile};
-  });
+env::BackgroundCall<NodeDrives::Unsealed> NodeDrives::Unseal(const chunkstore::KeyArea& area,
+                                                             const std::string& path) const {
+  return env::BackgroundCall<Unsealed>(
+      [area, path, first = options_.disk_key, current = options_.current_disk_key] {
+        const std::string sources = current ? current() : first;
+        const bool runs_program = sources.find("command:") != std::string::npos;
+        absl::StatusOr<env::XtsKey> key = UnsealDiskKey(area, sources);
+        if (key.ok() && !path.empty()) {
+          const absl::Status alone = CheckGrowsOverNothing(path, *CiphersOf(*key).disk);
+          if (!alone.ok()) key = About({kinds::kDrive, path}, alone);
+        }
+        return Unsealed{key, runs_program ? kCheckKeyProgram : kCheckKeyFile};
+      });
 }
 
-void NodeDrives::Unlock(const chunkstore::KeyArea& keys,
+void NodeDrives::Unlock(env::Device& device, const chunkstore::KeyArea& keys,
                         absl::AnyInvocable<void(absl::StatusOr<env::DiskCiphers>)> done) {
-  unlockings_.push_back({keys, Unseal(keys), reactor_.Now() + kUnlockPatience, std::move(done)});
+  const auto drive =
+      std::ranges::find_if(drives_, [&](const Drive& one) { return one.device.get() == &device; });
+  const bool may_grow =
+      drive != drives_.end() && keys.header().size_bytes < device.info().size_bytes;
+  unlockings_.push_back({keys, Unseal(keys, may_grow ? drive->path : ""),
+                         reactor_.Now() + kUnlockPatience, std::move(done)});
   look_.StartIn(kLookWhileAsking);
 }
 

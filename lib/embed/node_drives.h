@@ -45,7 +45,7 @@ class NodeDrives : public node::DriveBay {
   void Open(const std::string& path, absl::AnyInvocable<void(node::NodeDisk)> done) override;
   void Release(env::Device& device) override;
   void Locate(env::Device& device, bool on, absl::AnyInvocable<void(absl::Status)> done) override;
-  void Unlock(const chunkstore::KeyArea& keys,
+  void Unlock(env::Device& device, const chunkstore::KeyArea& keys,
               absl::AnyInvocable<void(absl::StatusOr<env::DiskCiphers>)> done) override;
   std::optional<DiskKeys> KeysOf(DiskId disk) override;
 
@@ -93,7 +93,9 @@ class NodeDrives : public node::DriveBay {
   node::NodeDisk Take(const std::string& path, DiskOpening& opening);
   // Returns the last measurement, and starts the next one.
   std::optional<BackingSpace> SpaceOf(Drive& drive);
-  env::BackgroundCall<Unsealed> Unseal(const chunkstore::KeyArea& area) const;
+  // With a `path`, it also checks what the disk would grow over.
+  env::BackgroundCall<Unsealed> Unseal(const chunkstore::KeyArea& area,
+                                       const std::string& path = "") const;
   bool IsHeld(const std::string& path) const;
   void Look();
   void LookAtOpenings();

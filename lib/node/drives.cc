@@ -180,8 +180,9 @@ void Drives::Unlock(size_t place, const WatchedDevice* device, const chunkstore:
   const chunkstore::KeyHeader header = keys.header();
   if (header.cluster != options_.cluster) {
     return End(place, device,
-               absl::FailedPreconditionError(absl::StrCat(
-                   "disk ", header.disk, " belongs to another cluster: return it there")));
+               Because(reasons::kDiskOfOtherCluster,
+                       absl::FailedPreconditionError(absl::StrCat(
+                           "disk ", header.disk, " belongs to another cluster: return it there"))));
   }
   if (keys.copies[0] != keys.copies[1]) {
     services_.Log(env::LogLevel::kWarning,
@@ -192,9 +193,11 @@ void Drives::Unlock(size_t place, const WatchedDevice* device, const chunkstore:
                  alive = std::weak_ptr<bool>(alive_)](absl::StatusOr<env::DiskCiphers> ciphers) {
     if (alive.expired() || !IsAwaited(place, device)) return;
     Drive& drive = drives_[place];
+    drive.named = DiskId(disk);
+    drive.locked.reset();
+    if (absl::IsAlreadyExists(ciphers.status())) return End(place, device, ciphers.status());
     if (!ciphers.ok()) {
       const std::string why(ciphers.status().message());
-      drive.named = DiskId(disk);
       LockedDisk& locked = drive.locked.emplace();
       locked.set_disk(disk);
       locked.set_reason(Legible(why));
@@ -203,10 +206,9 @@ void Drives::Unlock(size_t place, const WatchedDevice* device, const chunkstore:
           Because(reasons::kDiskLocked, absl::PermissionDeniedError("it is locked: " + why)),
           Duration(), DriveProbe::Test::kNone);
     }
-    drive.locked.reset();
     RecordSize(place, device, keys, *std::move(ciphers));
   };
-  options_.bay->Unlock(keys, std::move(on_key));
+  options_.bay->Unlock(*drives_[place].given.device, keys, std::move(on_key));
 }
 
 // Before the store grows, so that tools without the key know where the disk ends. The copies of an

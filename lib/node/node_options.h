@@ -57,8 +57,9 @@ class DriveBay {
   virtual void Release(env::Device& device) = 0;
   virtual void Locate(env::Device& device, bool on,
                       absl::AnyInvocable<void(absl::Status)> done) = 0;
-  // Gets the key of an encrypted disk. Answers within a minute.
-  virtual void Unlock(const chunkstore::KeyArea& keys,
+  // Gets the key of an encrypted disk. Answers within a minute. kAlreadyExists: the key fits, but
+  // the disk would grow over foreign data.
+  virtual void Unlock(env::Device& device, const chunkstore::KeyArea& keys,
                       absl::AnyInvocable<void(absl::StatusOr<env::DiskCiphers>)> done) = 0;
   // Of a disk that it has unlocked; asked with each heartbeat.
   virtual std::optional<DiskKeys> KeysOf(DiskId /*disk*/) { return std::nullopt; }

@@ -41,7 +41,7 @@ void KeyServerBay::Locate(env::Device&, bool, absl::AnyInvocable<void(absl::Stat
   reactor_.Post([done = std::move(done)]() mutable { done(absl::UnimplementedError("no light")); });
 }
 
-void KeyServerBay::Unlock(const chunkstore::KeyArea&,
+void KeyServerBay::Unlock(env::Device&, const chunkstore::KeyArea&,
                           absl::AnyInvocable<void(absl::StatusOr<env::DiskCiphers>)> done) {
   auto answer = [&site = site_, done = std::move(done)]() mutable {
     if (site.key_server_is_up) {

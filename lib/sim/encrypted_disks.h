@@ -37,7 +37,7 @@ class KeyServerBay final : public node::DriveBay {
   void Open(const std::string& path, absl::AnyInvocable<void(node::NodeDisk)> done) override;
   void Release(env::Device&) override {}
   void Locate(env::Device& device, bool on, absl::AnyInvocable<void(absl::Status)> done) override;
-  void Unlock(const chunkstore::KeyArea& keys,
+  void Unlock(env::Device& device, const chunkstore::KeyArea& keys,
               absl::AnyInvocable<void(absl::StatusOr<env::DiskCiphers>)> done) override;
 
  private:

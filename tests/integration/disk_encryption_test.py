@@ -101,6 +101,23 @@ class DiskEncryptionTest(unittest.TestCase):
                      "force", "yes")
         self.assert_exports(cluster.disk(2), cluster.path("recovery"))
 
+    def test_a_disk_that_a_release_has_grown_over_old_data_opens(self):
+        cluster, disk = self.cluster, self.cluster.disk(2)
+        cluster.stop()
+        with open(disk, "r+b") as file:
+            headers = file.read(2 * MIB)
+            file.truncate(512 * MIB)
+        cluster.start()
+        cluster.stop()
+        with open(disk, "r+b") as file:
+            file.write(headers)  # as 0.2.0 leaves them
+            file.seek(256 * MIB + 1024)
+            file.write(b"\x01\0\0\0\xff\x3f".ljust(3062, b"\0") + b"SWAPSPACE2")
+            file.seek(512 * MIB - 100)
+            file.write(b"old")
+        cluster.start()
+        cluster.wait_healthy()
+
     def test_nothing_is_readable_without_the_key_and_all_with_it(self):
         cluster = self.cluster
         cluster.ctl("volume", "a-telling-name", "create", "size", "1M", "template", "t")

@@ -286,6 +286,14 @@ absl::Status MarkIfEncrypted(env::PosixReactor& reactor, const Target& flash,
   return keys ? MarkAsJournal(reactor, flash.raw(), keys->area.header()) : absl::OkStatus();
 }
 
+absl::Status FormatJournal(env::PosixReactor& reactor, const Target& disk, const Target& flash,
+                           const Unlocked& keys, StoreId store, env::Entropy& entropy) {
+  SP_RETURN_IF_ERROR(flash.RemoveFormerContents(reactor));
+  // First, so that a journal in use never looks blank.
+  SP_RETURN_IF_ERROR(MarkIfEncrypted(reactor, flash, keys));
+  return AddJournal(reactor, disk, flash, NewJournalId(store, entropy));
+}
+
 // The keys of a new disk.
 absl::StatusOr<Unlocked> DrawKeys(const DiskInitOptions& options, StoreId store,
                                   env::Entropy& entropy) {
@@ -382,16 +390,13 @@ absl::StatusOr<InitializedDisk> InitDisk(const DiskInitOptions& options, env::En
   if (options.dry_run) return InitializedDisk{};
   SP_RETURN_IF_ERROR(disk.RemoveFormerContents(reactor));
   SP_RETURN_IF_ERROR(Format(disk.device(), reactor, options, store));
-  if (has_journal) {
-    SP_RETURN_IF_ERROR(flash.RemoveFormerContents(reactor));
-    SP_RETURN_IF_ERROR(AddJournal(reactor, disk, flash, NewJournalId(store, entropy)));
-    SP_RETURN_IF_ERROR(MarkIfEncrypted(reactor, flash, keys));
-  }
-  if (keys) {  // Last, so that a disk with a header is complete.
+  if (keys) {  // After the store, so that a disk with a header opens.
     chunkstore::KeyHeader header = keys->area.header();
     header.size_bytes = disk.raw().info().size_bytes;
     SP_RETURN_IF_ERROR(StoreKeyArea(reactor, disk.raw(), {}, header));
   }
+  // After the disk, so that what an interruption leaves of it can be proved to be that disk's.
+  if (has_journal) SP_RETURN_IF_ERROR(FormatJournal(reactor, disk, flash, keys, store, entropy));
   disk.Keep();
   flash.Keep();
   return InitializedDisk{store, disk.raw().info().size_bytes, disk.made()};
@@ -428,10 +433,7 @@ absl::Status SetDiskJournal(const DiskInitOptions& options, env::Entropy& entrop
     SP_RETURN_IF_ERROR(RemoveJournal(reactor, disk, former, keys, options, progress));
   }
   flash.Keep();
-  SP_RETURN_IF_ERROR(flash.RemoveFormerContents(reactor));
-  // First, so that a journal in use never looks blank.
-  SP_RETURN_IF_ERROR(MarkIfEncrypted(reactor, flash, keys));
-  return AddJournal(reactor, disk, flash, NewJournalId(identity.store, entropy));
+  return FormatJournal(reactor, disk, flash, keys, identity.store, entropy);
 }
 
 absl::StatusOr<std::string> RemoveDiskJournal(const DiskInitOptions& options,

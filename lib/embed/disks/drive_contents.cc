@@ -25,6 +25,7 @@
 #include "lib/chunkstore/format/superblock.h"
 #include "lib/embed/disks/foreign_data.h"
 #include "lib/embed/disks/occupant_search.h"
+#include "lib/env/encrypted_device.h"
 #include "lib/env/nvme/any_disk.h"
 #include "lib/env/posix/descriptor.h"
 
@@ -222,9 +223,8 @@ std::string ForeignDataOfOtherNames(const env::DiskPlace& place) {
 std::string ForeignDataBehind(const DriveContents& contents, bool is_range) {
   const Occupant* only = contents.Only();
   const env::DiskPlace& place = contents.place;
-  const uint64_t used_bytes = only ? std::max(only->size_bytes, only->possible_bytes) : 0;
-  if (!only || only->id == 0 || used_bytes + only->spare_bytes > place.size_bytes) return "";
-  const Extent added{place.offset_bytes + chunkstore::RoundUp(used_bytes, kMib),
+  if (!only || only->id == 0 || only->size_bytes + only->spare_bytes > place.size_bytes) return "";
+  const Extent added{place.offset_bytes + chunkstore::RoundUp(only->size_bytes, kMib),
                      place.offset_bytes + place.size_bytes};
   DriveContents behind;
   behind.place = {place.path, added.begin, added.end - added.begin};
@@ -252,6 +252,31 @@ absl::Status RefuseOverwritten(const std::string& place,
           place, " ", contents->Describe(),
           ", which was written later; if that can go, remove its signature with wipefs",
           contents->place.offset_bytes == 0 ? "" : ", through a loop device on this range")));
+}
+
+absl::Status RefuseGrowth(const std::string& place, const DriveContents& contents) {
+  if (contents.foreign_behind.empty()) return absl::OkStatus();
+  return absl::AlreadyExistsError(absl::StrCat(
+      place, " is larger than ", contents.Describe(contents.occupants.front()), ", and the rest ",
+      contents.foreign_behind, "; name the disk's own range, or remove that data"));
+}
+
+// From the superblocks that a store would find in the place; 0 if neither is intact.
+uint64_t DecryptedSize(const Drive& drive, const env::DiskPlace& place, env::SectorCipher& cipher) {
+  uint64_t size_bytes = 0;
+  for (const int copy : {0, 1}) {
+    const uint64_t at = chunkstore::SuperblockOffset(place.size_bytes - env::kKeyAreaBytes, copy);
+    std::string bytes =
+        drive.read(place.offset_bytes + env::kKeyAreaBytes + at, chunkstore::kSuperblockBytes)
+            .value_or("");
+    if (bytes.empty()) continue;
+    const std::span<uint8_t> block(reinterpret_cast<uint8_t*>(bytes.data()), bytes.size());
+    cipher.Decrypt(at / env::SectorCipher::kUnitBytes, block, block.data());
+    chunkstore::Superblock superblock;
+    if (!chunkstore::DecodeSuperblock(block, &superblock).ok()) continue;
+    size_bytes = std::max(size_bytes, env::kKeyAreaBytes + superblock.size_bytes);
+  }
+  return size_bytes;
 }
 
 absl::StatusOr<DriveContents> InspectPciDrive(const env::DiskPlace& place, DriveSearch search) {
@@ -333,7 +358,9 @@ absl::StatusOr<DriveContents> ReadDriveContents(const env::DiskPlace& place, Dri
   SP_ASSIGN_OR_RETURN(DriveContents contents, InspectFile(place, search));
   if (search != DriveSearch::kAll) return contents;
   contents = WithContainers(std::move(contents));
-  contents.foreign_behind = ForeignDataBehind(contents, place.is_range());
+  if (contents.Only() != nullptr && !contents.Only()->is_encrypted) {
+    contents.foreign_behind = ForeignDataBehind(contents, place.is_range());
+  }
   if (contents.foreign.empty()) contents.foreign = contents.foreign_behind;
   if (contents.foreign.empty() && contents.Named() == nullptr) {
     contents.foreign = ForeignDataOfOtherNames(place);
@@ -362,16 +389,26 @@ absl::Status CheckGrowsOverNothing(const std::string& place) {
       first->size_bytes + first->spare_bytes <= contents->place.size_bytes && first->id != 0) {
     contents = ReadDriveContents(*parsed);
   }
-  if (contents.ok() && !contents->foreign_behind.empty()) {
-    return absl::AlreadyExistsError(
-        absl::StrCat(place, " is larger than ", contents->Describe(contents->occupants.front()),
-                     ", and the rest ", contents->foreign_behind,
-                     "; name the disk's own range, or remove that data"));
-  }
+  if (contents.ok()) SP_RETURN_IF_ERROR(RefuseGrowth(place, *contents));
   if (!contents.ok() || contents->occupants.size() < 2) return absl::OkStatus();
   return absl::AlreadyExistsError(
       absl::StrCat(place, " ", contents->Describe(),
                    ", and the first would grow over the others; name its range, or erase them"));
+}
+
+absl::Status CheckGrowsOverNothing(const std::string& place, env::SectorCipher& cipher) {
+  const env::DiskPlace parsed = PlaceOf(place);
+  const auto contents = WithFile(parsed.path, [&](const Drive& drive) {
+    absl::StatusOr<DriveContents> start = Inspect(drive, parsed, DriveSearch::kStart);
+    if (!start.ok() || start->is_blank() || start->place.size_bytes < 2 * env::kKeyAreaBytes)
+      return start;
+    if (const uint64_t size_bytes = DecryptedSize(drive, start->place, cipher); size_bytes != 0) {
+      start->occupants.front().size_bytes = size_bytes;
+      start->foreign_behind = ForeignDataBehind(*start, parsed.is_range());
+    }
+    return start;
+  });
+  return contents.ok() ? RefuseGrowth(place, *contents) : absl::OkStatus();
 }
 
 env::DiskPlace PlaceOf(const std::string& place) {

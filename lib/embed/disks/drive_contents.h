@@ -13,6 +13,7 @@
 #include "absl/status/statusor.h"
 #include "lib/chunkstore/format/key_header.h"
 #include "lib/env/posix/disk_place.h"
+#include "lib/env/sector_cipher.h"
 #include "lib/server/config/cluster_file.h"
 
 namespace storpool::embed {
@@ -40,11 +41,12 @@ struct Occupant {
 };
 
 struct DriveContents {
-  env::DiskPlace place;              // with its size, also if it is the whole drive
-  std::vector<Occupant> occupants;   // that overlap the place, by offset
-  std::string foreign;               // "is not empty: it holds unknown data"; empty: none was seen
-  std::string foreign_behind;        // likewise, of what the only occupant would grow over
-  bool is_overwritten = false;       // `foreign` is in the first block of the occupant at the start
+  env::DiskPlace place;             // with its size, also if it is the whole drive
+  std::vector<Occupant> occupants;  // that overlap the place, by offset
+  std::string foreign;              // "is not empty: it holds unknown data"; empty: none was seen
+  std::string foreign_behind;   // likewise, what the only occupant would grow over, unless it is an
+                                // encrypted disk
+  bool is_overwritten = false;  // `foreign` is in the first block of the occupant at the start
   bool may_be_overwritten = false;   // that, or the block is lost and `foreign` may be older
   bool has_journal_remains = false;  // it looks blank, but a removed journal has left data
   bool has_data_at_end = false;      // it looks blank, but its last MiB is not zero
@@ -81,6 +83,9 @@ absl::Status CheckNotOverwritten(const std::string& place);
 // foreign data when it is opened, or if such data has replaced it. Quick if that disk fills the
 // place.
 absl::Status CheckGrowsOverNothing(const std::string& place);
+// The check for foreign data, for an encrypted disk: only its key shows how large it is for
+// certain.
+absl::Status CheckGrowsOverNothing(const std::string& place, env::SectorCipher& cipher);
 // What is no valid range is taken for a path.
 env::DiskPlace PlaceOf(const std::string& place);
 // The place without symbolic links, so that two names of one disk compare equal.

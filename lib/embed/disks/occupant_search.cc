@@ -223,9 +223,7 @@ std::vector<Occupant> FindOccupants(const Drive& drive, Extent range) {
     if (one.keys && end < std::min(limit, range.end) && limit > range.begin) {
       one.possible_bytes = GrownEnd(drive, end, range.begin, limit) - one.offset_bytes;
       // While its recorded end is intact, a later one may be left from another disk.
-      if (HasEncryptedEnd(drive, end)) continue;
-      one.size_bytes = one.possible_bytes;
-      if (one.offset_bytes == range.begin) one.possible_bytes = limit - range.begin;
+      if (!HasEncryptedEnd(drive, end)) one.size_bytes = one.possible_bytes;
     }
   }
   std::erase_if(found, [&](const Occupant& one) {

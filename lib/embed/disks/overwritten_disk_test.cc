@@ -21,6 +21,13 @@ std::string WholeFile(const std::string& path) {
   return bytes.str();
 }
 
+absl::Status CheckGrowthAsNode(const std::string& place, const std::string& key) {
+  const absl::Status locked = CheckGrowsOverNothing(place);
+  if (!locked.ok() || key.empty()) return locked;
+  const chunkstore::KeyArea area{{DiskAt(place).keys}};
+  return CheckGrowsOverNothing(place, *CiphersOf(UnsealDiskKey(area, key).value()).disk);
+}
+
 TEST(OverwrittenDisk, NoCallUpdatesIt) {
   constexpr uint64_t kBytes = 64 << 20;
   const std::string folder = absl::StrCat(testing::TempDir(), "overwritten", getpid());
@@ -127,16 +134,37 @@ TEST(OverwrittenDisk, NeitherADiskNorAJournalGrowsOverForeignData) {
       disk.journal = flash + "@1M+64M";
       ASSERT_EQ(InitDisk(disk, entropy).status(), absl::OkStatus());
       for (const std::string& file : {drive, flash}) std::fstream(file).seekp(at) << bytes;
-      EXPECT_EQ(CheckGrowsOverNothing(disk.path), absl::OkStatus());
+      // Old bytes behind its last header, as on a drive that was used before.
+      std::fstream(drive).seekp(65 * kMib - 100) << "old";
+      EXPECT_EQ(CheckGrowthAsNode(disk.path, source), absl::OkStatus());
       EXPECT_EQ(SetDiskJournal(disk, entropy, {}), absl::OkStatus());
       disk.journal = flash + "@1M+192M";
       for (const absl::Status& status :
-           {CheckGrowsOverNothing(drive + "@1M+192M"), SetDiskJournal(disk, entropy, {})}) {
+           {CheckGrowthAsNode(drive + "@1M+192M", source), SetDiskJournal(disk, entropy, {})}) {
         EXPECT_EQ(status.ok(), bytes == "no signature") << status;
       }
     }
   }
   for (const std::string& file : {drive, flash, key}) std::filesystem::remove(file);
+}
+
+// Or an interruption would leave a journal that no disk can prove to be its own.
+TEST(OverwrittenDisk, AnEncryptedDiskIsCompleteBeforeItsJournalIsWritten) {
+  const std::string drive = absl::StrCat(testing::TempDir(), "first", getpid());
+  DiskInitOptions disk{.path = drive + "@0+64M", .disk = DiskId(7), .key = drive + ".key"};
+  disk.journal = drive + "@64M+64M";
+  disk.force = true;
+  env::PosixEntropy entropy;
+  ASSERT_EQ(CreateKeyFileIfMissing(disk.key, entropy), absl::OkStatus());
+  std::ofstream(drive).flush();
+  std::filesystem::resize_file(drive, 128 << 20);
+  std::vector<bool> is_complete;  // when the former contents of each are gone
+  disk.erase_progress = [&](uint64_t done_bytes, uint64_t all_bytes) {
+    if (done_bytes == all_bytes) is_complete.push_back(DiskAt(disk.path).keys.has_value());
+  };
+  ASSERT_EQ(InitDisk(disk, entropy).status(), absl::OkStatus());
+  EXPECT_EQ(is_complete, std::vector({false, true}));
+  for (const std::string& file : {drive, disk.key}) std::filesystem::remove(file);
 }
 
 }  // namespace

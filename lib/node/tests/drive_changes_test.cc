@@ -41,7 +41,7 @@ class DriveChangesTest : public testing::Test, public DriveBay {
     is_lit = on;
     node.reactor->Post([done = std::move(done)]() mutable { done(absl::OkStatus()); });
   }
-  void Unlock(const chunkstore::KeyArea&,
+  void Unlock(env::Device&, const chunkstore::KeyArea&,
               absl::AnyInvocable<void(absl::StatusOr<env::DiskCiphers>)>) override {
     ADD_FAILURE() << "no disk is encrypted";
   }
