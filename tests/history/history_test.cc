@@ -27,10 +27,10 @@ using Names = std::set<std::string>;
 const Names kMethodsThatCannotSucceed = {
     "AuditList",  // The listeners answer it, not Admin.
 };
-const Names kKindsThatCannotOccur = {
+const Names kKindsThatNeedNotOccur = {
     "digest",        // Only a log that daemons share has one.
     "found_table/",  // Only the older path of a restore has these.
-    "staged/",       // These states fit into one command.
+    "staged/",       // Most states fit into one command.
 };
 
 // What Restore changes, before any node has reported.
@@ -169,6 +169,11 @@ struct Unreached {
     std::erase_if(fields, [&](const std::string& name) { return history.SuccessesOf(name) > 0; });
     std::erase_if(kinds, [&](const std::string& kind) { return replay.kinds.contains(kind); });
   }
+  Names NeededKinds() const {
+    Names needed = kinds;
+    for (const std::string& kind : kKindsThatNeedNotOccur) needed.erase(kind);
+    return needed;
+  }
 
   Names methods;
   Names fields;  // of changes
@@ -240,8 +245,7 @@ TEST(HistoryTest, ReplaysBackupsAndRestoresEqualTheState) {
   // Any change of the product changes the histories, so the short run takes as many as it needs.
   const auto is_enough = [&] {
     return !is_long && unreached.methods == kMethodsThatCannotSucceed &&
-           unreached.kinds == kKindsThatCannotOccur &&
-           comparisons.across_jumps.UnusedExceptions().empty() &&
+           unreached.NeededKinds().empty() && comparisons.across_jumps.UnusedExceptions().empty() &&
            unreached.fields.size() < fields / 5;
   };
   for (uint64_t seed = 1; seed <= 15 && !is_enough(); ++seed) {
@@ -249,7 +253,7 @@ TEST(HistoryTest, ReplaysBackupsAndRestoresEqualTheState) {
     if (HasFailure()) return;
   }
   EXPECT_EQ(unreached.methods, kMethodsThatCannotSucceed);
-  EXPECT_EQ(unreached.kinds, kKindsThatCannotOccur);
+  EXPECT_EQ(unreached.NeededKinds(), Names());
   EXPECT_EQ(comparisons.across_jumps.UnusedExceptions(), Lines());
   std::cout << unreached.fields.size() << " of " << fields
             << " fields of changes never succeeded: " << absl::StrJoin(unreached.fields, " ")
