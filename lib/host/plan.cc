@@ -415,12 +415,9 @@ class Planner {
 remedy::Remedy ChooseOrErase(const HostDisk& disk) {
   const bool is_foreign = disk.verdict.kind == embed::DriveVerdict::Kind::kForeign;
   const env::DiskPlace place = embed::PlaceOf(disk.path);
-  if (const embed::Occupant* cut = disk.verdict.contents.Cut()) {  // 'erase' takes no part of one
-    const std::string whole =
-        absl::StrCat(disk.verdict.contents.place.path, "@", cut->offset_bytes >> 20, "M+",
-                     (cut->size_bytes + (1 << 20) - 1) >> 20, "M");
+  if (disk.verdict.contents.Cut() != nullptr) {
     return remedy::Option("choose another one, or {} to destroy that data",
-                          {"erase", whole, remedy::kClusterData});
+                          {"erase", disk.path, remedy::kPartOfDisk});
   }
   if (!is_foreign || !place.is_range()) {
     return remedy::Option(

@@ -57,14 +57,16 @@ TEST(PlanTest, APodsRemedyFreesARangeAndKeepsWhatIsBesideIt) {
   }
 }
 
-TEST(PlanTest, APodsRemedyNamesAllOfADiskThatBeginsWithItsRange) {
+TEST(PlanTest, APodsRemedyErasesNothingBeyondItsRange) {
   const std::string drive = testing::TempDir() + "/larger";
   env::PosixEntropy entropy;
   const embed::DiskInitOptions other{
       .path = drive, .disk = DiskId(7), .cluster = {1}, .size_bytes = 128 << 20, .sparse = true};
   ASSERT_EQ(embed::InitDisk(other, entropy).status(), absl::OkStatus());
   const std::string remedy = RemedyOfPod(drive + "@0+64M");
-  EXPECT_NE(remedy.find(drive + "@0M+128M"), std::string::npos) << remedy;
+  EXPECT_NE(remedy.find("name the whole device"), std::string::npos) << remedy;
+  EXPECT_EQ(remedy.find("erase"), std::string::npos) << remedy;
+  EXPECT_NE(RemedyOfPod(drive).find("disk erase " + drive + " force"), std::string::npos);
 }
 
 }  // namespace

@@ -56,6 +56,8 @@ inline Step Setting(const char* key) { return {Do::SET_OPTION, {key}}; }
 // For foreign data in a range: also the device, the range's first and last MiB.
 inline constexpr char kForeignData[] = "foreign", kClusterData[] = "cluster";
 inline constexpr char kForeignDevice[] = "device";  // The data around the range is foreign, too.
+// A disk reaches beyond the range. No remedy may erase what lies there, because it was not judged.
+inline constexpr char kPartOfDisk[] = "part";
 Remedy Option(std::string text, const std::vector<std::string>& words);
 
 struct Place {

@@ -227,6 +227,12 @@ TEST(RefusalTest, OnlyTheAdviceIsWordedAgain) {
   EXPECT_EQ(RenderForCaller(extended, pod).message(), extended.message());
 }
 
+TEST(RefusalTest, AnApplianceIsRenumberedInItsDirectory) {
+  const auto text =
+      Rendered(Runner::LIBRARY, Make("{command}", {"storpoolctl cluster renumber"})).text();
+  EXPECT_TRUE(text.starts_with("storpoolctl cluster renumber directory DIRECTORY ")) << text;
+}
+
 TEST(RefusalTest, APodErasesADriveByWhatItHolds) {
   const auto in_pod = [](const char* holds) {
     return Rendered(Runner::STORAGE_POD, Option("{}", {"erase", "/dev/my disk", holds})).text();

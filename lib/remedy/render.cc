@@ -126,6 +126,9 @@ std::string OptionInChart(const RemedyStep& step) {
   if (option != "erase" || step.words_size() < 3)
     return "set this node's " + option + " in cluster.nodes";
   if (step.words_size() >= 6) return WipeRange(step);
+  if (step.words(2) == kPartOfDisk) {
+    return "first name the whole device in cluster.nodes, and follow this pod's advice";
+  }
   // storpoolctl erases only what belongs to a cluster.
   const std::string path = ShellWord(step.words(1));
   return step.words(2) == kForeignData
@@ -178,7 +181,10 @@ Lines ForLibrary(const RemedyStep& step) {
   const std::string option = FirstWord(step);
   switch (step.action()) {
     case Do::STORPOOLCTL:
-      return Line(CommandOf(step));
+      if (!IsCommand(step, "cluster", "renumber")) return Line(CommandOf(step));
+      return Line(
+          CommandOf(step) +
+          " directory DIRECTORY  # of the stopped appliance; when it is done, press Ctrl-C");
     case Do::START:
       return Line("# start the program that embeds it");
     case Do::STOP:
