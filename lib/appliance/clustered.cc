@@ -46,6 +46,10 @@ class Clustered final : public Appliance, private host::HostDaemons {
       SP_RETURN_IF_ERROR(CheckMemory(options_.disks.size()));
       if (!setup.erase) SP_RETURN_IF_ERROR(embed::CheckNewJournals(options_.disks));
       SP_RETURN_IF_ERROR(CreateKeyFile().status());
+      for (const embed::HostDrive& drive : options_.disks) {
+        SP_RETURN_IF_ERROR(
+            embed::CheckJournalCanBeAdded(drive, options_.disk_key, options_.directory));
+      }
       setup.disks = options_.disks;
       setup.disk_key = options_.disk_key;
       setup.recovery_key = options_.recovery_key;

@@ -12,9 +12,11 @@
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/reasons.h"
+#include "lib/embed/disks/disk_init.h"
 #include "lib/embed/disks/drive_verdict.h"
 #include "lib/env/posix/descriptor.h"
 #include "lib/env/posix/disk_file.h"
+#include "lib/env/posix/posix_entropy.h"
 #include "lib/remedy/refusal.h"
 
 namespace storpool::embed {
@@ -186,6 +188,30 @@ absl::Status CheckNewJournals(const std::vector<HostDrive>& drives) {
     return Occupied(drive.journal, verdict.Describe(), verdict, "journal ");
   }
   return absl::OkStatus();
+}
+
+absl::Status CheckJournalCanBeAdded(const HostDrive& drive, const std::string& key,
+                                    const std::string& directory) {
+  if (drive.journal.empty() || DiskAt(drive.path).id != 0) return absl::OkStatus();
+  std::vector<std::string> created;
+  const auto check = [&] {
+    // Setup makes the disk's directory, or says what is wrong.
+    if (!CreateMissingFile(drive.path, drive.create_bytes, created).ok()) return absl::OkStatus();
+    const absl::Status made = CreateMissingFile(drive.journal, drive.journal_create_bytes, created);
+    if (!made.ok()) return drive.journal.starts_with(directory) ? absl::OkStatus() : made;
+    env::PosixEntropy entropy;
+    return InitDisk({.path = drive.path,
+                     .force = true,
+                     .journal = drive.journal,
+                     .key = key,
+                     .can_force = false,
+                     .dry_run = true},
+                    entropy)
+        .status();
+  };
+  const absl::Status status = check();
+  for (const std::string& path : created) unlink(path.c_str());
+  return status;
 }
 
 absl::Status AdviseErasing(const absl::Status& status) {

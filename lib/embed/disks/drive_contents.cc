@@ -358,10 +358,9 @@ absl::StatusOr<DriveContents> ReadDriveContents(const env::DiskPlace& place, Dri
   SP_ASSIGN_OR_RETURN(DriveContents contents, InspectFile(place, search));
   if (search != DriveSearch::kAll) return contents;
   contents = WithContainers(std::move(contents));
-  if (contents.Only() != nullptr && !contents.Only()->is_encrypted) {
-    contents.foreign_behind = ForeignDataBehind(contents, place.is_range());
-  }
-  if (contents.foreign.empty()) contents.foreign = contents.foreign_behind;
+  const std::string behind = ForeignDataBehind(contents, place.is_range());
+  if (contents.foreign.empty()) contents.foreign = behind;
+  if (!behind.empty() && !contents.Only()->is_encrypted) contents.foreign_behind = behind;
   if (contents.foreign.empty() && contents.Named() == nullptr) {
     contents.foreign = ForeignDataOfOtherNames(place);
   }

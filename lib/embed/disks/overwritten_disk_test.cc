@@ -138,6 +138,8 @@ TEST(OverwrittenDisk, NeitherADiskNorAJournalGrowsOverForeignData) {
       std::fstream(drive).seekp(65 * kMib - 100) << "old";
       EXPECT_EQ(CheckGrowthAsNode(disk.path, source), absl::OkStatus());
       EXPECT_EQ(SetDiskJournal(disk, entropy, {}), absl::OkStatus());
+      EXPECT_EQ(ReadDriveContents(PlaceOf(drive + "@1M+192M"))->foreign.empty(),
+                bytes == "no signature");
       disk.journal = flash + "@1M+192M";
       for (const absl::Status& status :
            {CheckGrowthAsNode(drive + "@1M+192M", source), SetDiskJournal(disk, entropy, {})}) {
