@@ -200,6 +200,34 @@ TEST_F(BackupFailBackTest, VolumesThatWereBackedUpApartStayApart) {
                              testing::Not(testing::HasSubstr("volume a"))));
 }
 
+TEST_F(BackupFailBackTest, AGroupStaysOneAlsoIfItsVolumesAreCreatedOneByOne) {
+  site_.Create("b", kBytes, {});
+  for (const bool are_lost : {false, true}) {
+    Run(site_, "kind: BACKUP volumes: 'a' volumes: 'b'");
+    Run(second_, "kind: FAIL_OVER volumes: 'a'");
+    Run(second_, "kind: SEND_BACK volumes: 'a' volumes: 'b'");
+    for (const std::string name : {"a", "b"}) {
+      if (are_lost) Do<VolumeDeleteRequest>(site_, "name: '" + name + "'");
+    }
+    for (const std::string name : {"a", "b"}) {
+      Run(site_, "kind: FAIL_BACK volumes: '" + name + "'");
+      Pass(site_);
+    }
+    EXPECT_THAT(Try(second_, "kind: PLAN_FAIL_OVER volumes: 'a'"),
+                testing::AllOf(testing::HasSubstr("volume b would be renamed"),
+                               testing::Not(testing::HasSubstr("newer backups"))))
+        << are_lost;
+  }
+}
+
+TEST_F(BackupFailBackTest, AVolumeWithoutRoomForItsTagsIsNotChanged) {
+  std::string tags;
+  for (int i = 0; i < 253; ++i) absl::StrAppend(&tags, " tags { name: 't", i, "' value: 'x' }");
+  Do<VolumeUpdateRequest>(site_, "name: 'a'" + tags);
+  EXPECT_THAT(FailBack(), testing::HasSubstr("remove some first"));
+  EXPECT_TRUE(Read(site_, "a") == std::string(kBytes, '\0'));
+}
+
 TEST_F(BackupFailBackTest, TheBackupAfterAFailBackWaitsForAPausedLocation) {
   site_.cluster().metadata().TakeImage();
   BackUp(site_);

@@ -10,6 +10,7 @@
 #include "lib/backup/state/jobs.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/base/limits.h"
 
 namespace storpool::backup {
 namespace {
@@ -25,6 +26,15 @@ absl::StatusOr<VolumeInfoAnswer> FindUnused(const Slice& slice, int index) {
                          ? slice.cluster.CheckDetached(stale.volume())
                          : CheckUnused(slice.cluster, stale.volume(), *target));
   return stale;
+}
+
+absl::Status CheckRoomForTags(const Volume& volume) {
+  const int needed =
+      TagValue(volume.tags(), kFailedBackTag).empty() + TagValue(volume.tags(), kDueTag).empty();
+  if (std::cmp_less_equal(volume.tags_size() + needed, kTagsPerVolumeMax)) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat("a failback adds ", needed, " tags to volume ",
+                                                 volume.name(),
+                                                 ", which has too many; remove some first"));
 }
 
 // Returns where its former content is.
@@ -105,6 +115,7 @@ absl::StatusOr<bool> ApplyFailBack(const Slice& slice) {
     SP_ASSIGN_OR_RETURN(const VolumeInfoAnswer now, FindUnused(slice, i));
     if (now.parent_global_id() == item.work().global_id()) continue;  // This job has reverted it.
     ++unchanged;
+    SP_RETURN_IF_ERROR(CheckRoomForTags(now.volume()));
     // Another job may have overtaken this one, which must not undo that.
     if (HasFailedBackTo(now.volume(), *changes) &&
         TagValue(now.volume().tags(), kFailedBackTag) != item.failed_back()) {

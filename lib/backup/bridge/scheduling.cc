@@ -82,6 +82,32 @@ absl::Status StartBackup(Cluster& cluster, const Location& location, const Backu
   });
 }
 
+// The volume, and those that were backed up with it last. A volume that a failback has created
+// stands for the one that it has failed back from.
+VolumeGroup LastGroupOf(const Cluster& cluster, const Location& location,
+                        const Inventory& inventory, const Volume& volume) {
+  const auto stands_for = [&](const Volume& one, const std::string& series) {
+    return series == SeriesOf(cluster.uuid(), one.id(), /*changes_only=*/false) ||
+           TagValue(one.tags(), kFailedBackTag).starts_with(SeriesAsTag(series) + ":");
+  };
+  const BackupInfo* last = nullptr;
+  for (const auto& [name, series] : location.series()) {
+    if (series.index.backups().empty() || !stands_for(volume, name)) continue;
+    if (last == nullptr || name == SeriesOf(cluster.uuid(), volume.id(), false)) {
+      last = &*series.index.backups().rbegin();
+    }
+  }
+  if (last == nullptr) return {&volume};
+  VolumeGroup group;
+  for (const Volume& one : inventory.volumes) {
+    const auto is_it = [&](uint64_t member) {
+      return stands_for(one, SeriesOf(ClusterOf(last->series()), member, false));
+    };
+    if (&one == &volume || std::ranges::any_of(last->group_volumes(), is_it)) group.push_back(&one);
+  }
+  return group;
+}
+
 // Starts the backups of one schedule in one interval.
 class BackupStarter {
  public:
@@ -182,15 +208,9 @@ absl::Status BackUpFailedBack(Cluster& cluster, const Location& location,
         start(&schedule, group);
     }
   }
-  std::map<std::string, VolumeGroup> groups;
-  for (const Volume* volume : due) {
-    const auto series = location.series().find(SeriesOf(cluster.uuid(), volume->id(), false));
-    const bool has_backup =
-        series != location.series().end() && !series->second.index.backups().empty();
-    groups[has_backup ? series->second.index.backups().rbegin()->group() : GroupKeyOf(*volume)]
-        .push_back(volume);
+  for (const Volume& volume : inventory.volumes) {
+    if (due.contains(&volume)) start(nullptr, LastGroupOf(cluster, location, inventory, volume));
   }
-  for (const auto& [key, group] : groups) start(nullptr, group);
   return status;
 }
 
