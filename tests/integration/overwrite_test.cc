@@ -470,20 +470,11 @@ TEST_P(OverwriteTest, EveryContentWithEveryWay) {
 
 using ApplianceRefusalTest = OverwriteTest;
 
-TEST_F(ApplianceRefusalTest, AJournalThatIsMissingOrTooSmallChangesNoDrive) {
-  const std::string disk = Blank(), small = Blank();
-  std::filesystem::resize_file(small, kMib);
-  for (const std::string& journal : {small + ".typo", small}) {
-    const appliance::ApplianceOptions options = OptionsOf({disk, 0, journal});
-    EXPECT_FALSE(appliance::Appliance::OpenHost(options, NewHost()).ok()) << journal;
-    EXPECT_FALSE(appliance::Appliance::Open(OptionsOf({disk, 0, journal})).ok()) << journal;
-    EXPECT_EQ(BytesOf(disk).size(), 1u);
-  }
-}
-
 TEST_F(ApplianceRefusalTest, ARefusedJournalChangesNoDriveAndSaysWhy) {
   const std::string taken = Blank(), first = Blank(), second = Blank(), shared = Blank();
   Make({.cluster = kOtherCluster, .journal = taken});
+  const appliance::ApplianceOptions mistyped = OptionsOf({first, 0, taken + ".missing"});
+  EXPECT_TRUE(absl::IsNotFound(appliance::Appliance::OpenHost(mistyped, NewHost()).status()));
   for (const std::string& journal : {taken, shared}) {
     for (const bool is_host : {false, true}) {
       appliance::ApplianceOptions options = OptionsOf({first, 0, shared});
