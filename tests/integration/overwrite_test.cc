@@ -473,7 +473,7 @@ using ApplianceRefusalTest = OverwriteTest;
 TEST_F(ApplianceRefusalTest, ARefusedJournalChangesNoDriveAndSaysWhy) {
   const std::string taken = Blank(), first = Blank(), second = Blank(), shared = Blank();
   Make({.cluster = kOtherCluster, .journal = taken});
-  const appliance::ApplianceOptions mistyped = OptionsOf({first, 0, taken + ".missing"});
+  const auto mistyped = OptionsOf({first + ".new/disk", kDriveBytes, taken + ".missing"});
   EXPECT_TRUE(absl::IsNotFound(appliance::Appliance::OpenHost(mistyped, NewHost()).status()));
   for (const std::string& journal : {taken, shared}) {
     for (const bool is_host : {false, true}) {

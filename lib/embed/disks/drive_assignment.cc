@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdio>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -59,6 +60,13 @@ bool IsSuperseded(const AssignedDisk& disk, const std::vector<AssignedDisk>& all
   const auto own = known.own.find(disk.id.value());
   return own != known.own.end() && own->second.store != disk.store.value() &&
          std::ranges::count(all, StoreId(own->second.store), &AssignedDisk::store) > 0;
+}
+
+// What fails shows when the file is created.
+void CreateDirectoriesOf(const std::string& path, std::vector<std::string>& created) {
+  for (size_t end = path.find('/', 1); end != std::string::npos; end = path.find('/', end + 1)) {
+    if (mkdir(path.substr(0, end).c_str(), 0700) == 0) created.push_back(path.substr(0, end));
+  }
 }
 
 absl::Status CheckJournalApart(const HostDrive& drive, const HostDrive& other) {
@@ -195,10 +203,10 @@ absl::Status CheckJournalCanBeAdded(const HostDrive& drive, const std::string& k
   if (drive.journal.empty() || DiskAt(drive.path).id != 0) return absl::OkStatus();
   std::vector<std::string> created;
   const auto check = [&] {
-    // Setup makes the disk's directory, or says what is wrong.
-    if (!CreateMissingFile(drive.path, drive.create_bytes, created).ok()) return absl::OkStatus();
-    const absl::Status made = CreateMissingFile(drive.journal, drive.journal_create_bytes, created);
-    if (!made.ok()) return drive.journal.starts_with(directory) ? absl::OkStatus() : made;
+    if (drive.create_bytes != 0) CreateDirectoriesOf(drive.path, created);
+    if (drive.journal.starts_with(directory + "/")) CreateDirectoriesOf(directory + "/", created);
+    SP_RETURN_IF_ERROR(CreateMissingFile(drive.path, drive.create_bytes, created));
+    SP_RETURN_IF_ERROR(CreateMissingFile(drive.journal, drive.journal_create_bytes, created));
     env::PosixEntropy entropy;
     return InitDisk({.path = drive.path,
                      .force = true,
@@ -210,7 +218,7 @@ absl::Status CheckJournalCanBeAdded(const HostDrive& drive, const std::string& k
         .status();
   };
   const absl::Status status = check();
-  for (const std::string& path : created) unlink(path.c_str());
+  for (auto path = created.rbegin(); path != created.rend(); ++path) std::remove(path->c_str());
   return status;
 }
 

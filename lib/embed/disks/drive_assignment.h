@@ -65,8 +65,8 @@ absl::StatusOr<std::vector<AssignedDisk>> AssignDisks(const std::vector<HostDriv
                                                       env::LogSink& log);
 // For a host that is about to be set up: refuses the journals of new disks that hold data.
 absl::Status CheckNewJournals(const std::vector<HostDrive>& drives);
-// Likewise: refuses a journal that is missing, in use or too small. It leaves no file. Files that
-// are to be created in `directory`, which does not exist yet, are not checked.
+// Likewise: refuses a journal that is missing, in use or too small. It leaves no file. The host's
+// `directory` and that of the disk need not exist yet.
 absl::Status CheckJournalCanBeAdded(const HostDrive& drive, const std::string& key,
                                     const std::string& directory);
 // Adds the remedy to the refusal of a drive that holds data. Leaves any other status as it is.
