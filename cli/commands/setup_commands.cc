@@ -1,4 +1,6 @@
 // cluster create, join, run, renumber, leave: from bare hosts to a cluster.
+#include <unistd.h>
+
 #include <algorithm>
 #include <functional>
 #include <memory>
@@ -41,10 +43,12 @@ absl::StatusOr<Output> WithNamedError(absl::StatusOr<Output> output) {
   }
 }
 
-template <auto kRun>
+template <auto kRun, bool kStartsDaemons = true>
 absl::StatusOr<Output> OnThisHost(Session& session, const Arguments& arguments) {
   const auto layout = host::HostLayout::Of(arguments.Text("directory"));
-  return WithNamedError(layout.ok() ? kRun(session, arguments, *layout) : layout.status());
+  const absl::Status usable =
+      layout.ok() && kStartsDaemons ? layout->CheckIsOwner(geteuid()) : layout.status();
+  return WithNamedError(usable.ok() ? kRun(session, arguments, *layout) : usable);
 }
 
 std::shared_ptr<host::Supervisor> MakeSupervisor(World& world, const Arguments& arguments,
@@ -466,7 +470,7 @@ std::vector<Command> SetupCommands() {
                        .help =
                            "Leaves even if the cluster still uses the host, or does not answer."},
                       HostDirectoryParameter()},
-       .run = OnThisHost<LeaveHost>},
+       .run = OnThisHost<LeaveHost, false>},
   };
 }
 

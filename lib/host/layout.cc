@@ -64,6 +64,16 @@ std::string HostLayout::Command(const std::string& words) const {
   return "storpoolctl cluster " + words + (user ? "" : " directory " + quote + state + quote);
 }
 
+absl::Status HostLayout::CheckIsOwner(uid_t caller) const {
+  struct stat file = {};
+  if (user || stat(own_settings.c_str(), &file) != 0 || file.st_uid == caller) {
+    return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError(
+      absl::StrCat("the daemons of ", state, " run as the user with id ", file.st_uid,
+                   "; repeat the command as that user, such as with sudo -u '#", file.st_uid, "'"));
+}
+
 absl::Status HostLayout::Give(const std::string& path) const {
   if (!user) return absl::OkStatus();
   std::vector<std::string> paths;

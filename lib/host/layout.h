@@ -38,6 +38,8 @@ struct HostLayout {
   }
   // "storpoolctl cluster WORDS", with the directory if there is one.
   std::string Command(const std::string& words) const;
+  // Refuses a caller whose daemons would leave files that the host's usual ones cannot open.
+  absl::Status CheckIsOwner(uid_t caller) const;
   // Gives a file or a tree to `user`.
   absl::Status Give(const std::string& path) const;
 

@@ -2,6 +2,7 @@
 #include "lib/host/plan.h"
 
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <cstdlib>
 #include <filesystem>
@@ -67,6 +68,14 @@ TEST(PlanTest, APodsRemedyErasesNothingBeyondItsRange) {
   EXPECT_NE(remedy.find("name the whole device"), std::string::npos) << remedy;
   EXPECT_EQ(remedy.find("erase"), std::string::npos) << remedy;
   EXPECT_NE(RemedyOfPod(drive).find("disk erase " + drive + " force"), std::string::npos);
+}
+
+TEST(LayoutTest, OnlyTheOwnerOfADirectoryRunsItsDaemons) {
+  const HostLayout layout = HostLayout::Of(testing::TempDir()).value();
+  EXPECT_EQ(layout.CheckIsOwner(geteuid() + 1), absl::OkStatus());  // It is not set up yet.
+  std::ofstream(layout.own_settings).flush();
+  EXPECT_EQ(layout.CheckIsOwner(geteuid()), absl::OkStatus());
+  EXPECT_TRUE(absl::IsFailedPrecondition(layout.CheckIsOwner(geteuid() + 1)));
 }
 
 }  // namespace

@@ -230,7 +230,7 @@ TEST(RefusalTest, OnlyTheAdviceIsWordedAgain) {
 TEST(RefusalTest, AnApplianceIsRenumberedInItsDirectory) {
   const auto text =
       Rendered(Runner::LIBRARY, Make("{command}", {"storpoolctl cluster renumber"})).text();
-  EXPECT_TRUE(text.starts_with("storpoolctl cluster renumber directory DIRECTORY ")) << text;
+  EXPECT_TRUE(text.starts_with("storpoolctl cluster renumber directory DIRECTORY")) << text;
 }
 
 TEST(RefusalTest, APodErasesADriveByWhatItHolds) {

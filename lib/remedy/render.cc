@@ -182,9 +182,9 @@ Lines ForLibrary(const RemedyStep& step) {
   switch (step.action()) {
     case Do::STORPOOLCTL:
       if (!IsCommand(step, "cluster", "renumber")) return Line(CommandOf(step));
-      return Line(
-          CommandOf(step) +
-          " directory DIRECTORY  # of the stopped appliance; when it is done, press Ctrl-C");
+      return std::vector<std::string>{
+          CommandOf(step) + " directory DIRECTORY",
+          "# as the stopped appliance's user, with its directory; press Ctrl-C when it is done"};
     case Do::START:
       return Line("# start the program that embeds it");
     case Do::STOP:

@@ -78,7 +78,9 @@ absl::Status MakeFolder(const std::string& folder) {
 
 absl::Status CheckNoStore(const std::string& folder) {
   std::error_code error;
-  if (!std::filesystem::exists(StorePath(folder), error)) return absl::OkStatus();
+  if (!std::filesystem::exists(StorePath(folder), error)) {
+    return absl::ErrnoToStatus(error.value(), "cannot read " + folder);  // OK if it is only absent
+  }
   return absl::AlreadyExistsError(absl::StrCat(
       folder,
       " already holds the metadata of a cluster; specify another directory, or remove this one"));
