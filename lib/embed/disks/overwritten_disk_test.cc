@@ -21,6 +21,18 @@ std::string WholeFile(const std::string& path) {
   return bytes.str();
 }
 
+std::string PartitionTable() {
+  return std::string(512, '\0')
+      .replace(446, 16, "\0\0\0\0\x83\0\0\0\0\x08\0\0\0\0\x01\0", 16)
+      .replace(510, 2, "\x55\xaa");
+}
+
+std::string SwapHeader() {
+  return std::string(4096, '\0')
+      .replace(1024, 6, "\x01\0\0\0\xff\x3f", 6)
+      .replace(4086, 10, "SWAPSPACE2");
+}
+
 absl::Status CheckGrowthAsNode(const std::string& place, const std::string& key) {
   const absl::Status locked = CheckGrowsOverNothing(place);
   if (!locked.ok() || key.empty()) return locked;
@@ -32,9 +44,7 @@ TEST(OverwrittenDisk, NoCallUpdatesIt) {
   constexpr uint64_t kBytes = 64 << 20;
   const std::string folder = absl::StrCat(testing::TempDir(), "overwritten", getpid());
   const std::string key = folder + "/key", new_key = folder + "/new_key";
-  std::string table(512, '\0'), swap(4096, '\0');
-  table.replace(446, 16, "\0\0\0\0\x83\0\0\0\0\x08\0\0\0\0\x01\0", 16).replace(510, 2, "\x55\xaa");
-  swap.replace(1024, 6, "\x01\0\0\0\xff\x3f", 6).replace(4086, 10, "SWAPSPACE2");
+  const std::string table = PartitionTable(), swap = SwapHeader();
   env::PosixEntropy entropy;
   for (const std::string& foreign : {table, swap}) {
     for (const bool is_encrypted : {false, true}) {
@@ -116,9 +126,7 @@ TEST(OverwrittenDisk, NeitherADiskNorAJournalGrowsOverForeignData) {
   constexpr std::streamoff kMib = 1 << 20;
   const std::string drive = absl::StrCat(testing::TempDir(), "growing", getpid());
   const std::string flash = drive + ".flash", key = drive + ".key";
-  std::string table(512, '\0'), swap(4096, '\0');
-  table.replace(446, 16, "\0\0\0\0\x83\0\0\0\0\x08\0\0\0\0\x01\0", 16).replace(510, 2, "\x55\xaa");
-  swap.replace(1024, 6, "\x01\0\0\0\xff\x3f", 6).replace(4086, 10, "SWAPSPACE2");
+  const std::string table = PartitionTable(), swap = SwapHeader();
   env::PosixEntropy entropy;
   ASSERT_EQ(CreateKeyFileIfMissing(key, entropy), absl::OkStatus());
   const std::pair<std::streamoff, std::string> foreign[] = {
