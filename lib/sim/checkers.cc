@@ -115,6 +115,11 @@ absl::Status CheckSettled(Cluster& cluster) {
       if (s.role != Role::kServing || !s.opened) {
         return absl::UnavailableError(absl::StrCat("I8: ", who, " does not serve"));
       }
+      const auto disk = std::ranges::find(node->disks(), here.disk, &SimNode::DiskHere::id);
+      if (cluster.options().disks_grow && disk != node->disks().end() && disk->is_encrypted &&
+          IsSizeUnderstated(disk->disk)) {
+        return absl::InternalError(who + " is served by a disk whose new size is not recorded");
+      }
       if (s.pending != 0 || s.waiting != 0 || s.durable != s.committed) {
         return absl::UnavailableError(absl::StrCat(who, ": ", s.pending, " pending, ", s.waiting,
                                                    " waiting, D ", ToString(s.durable), ", W ",

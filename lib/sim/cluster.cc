@@ -58,6 +58,7 @@ Cluster::Cluster(ClusterOptions options)
   site_.client_reactors = options_.client_reactors;
   site_.node_reactors = options_.node_reactors;
   site_.disks_fill_up = options_.disks_fill_up;
+  site_.disks_grow = options_.disks_grow;
   site_.direct_reads = options_.direct_reads;
   site_.layout = options_.layout;
   site_.clients_have_own_hosts = options_.clients_have_own_hosts;

@@ -70,6 +70,7 @@ struct ClusterOptions {
   Layout layout = Layout::kNoSites;     // Any other needs three metadata daemons and level 5.
   bool clients_have_own_hosts = false;  // so that they can be restricted, which needs `keyrings`
   bool pods = false;                    // hosts have the names that the Helm chart gives them
+  bool disks_grow = false;              // as in Site
   bool dashboards = false;              // of the metadata daemons
 };
 

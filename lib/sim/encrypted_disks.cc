@@ -1,5 +1,7 @@
 #include "lib/sim/encrypted_disks.h"
 
+#include <algorithm>
+#include <array>
 #include <cstring>
 #include <utility>
 
@@ -25,6 +27,27 @@ class Scrambler final : public env::SectorCipher {
 
 }  // namespace
 
+void UnderstateSize(env::MemoryDisk& disk) {
+  std::array<uint8_t, chunkstore::kSuperblockBytes> block;
+  for (const uint64_t at : chunkstore::kKeyHeaderOffsets) {
+    disk.Read(at, block);
+    absl::StatusOr<chunkstore::KeyHeader> header = chunkstore::DecodeKeyHeader(block);
+    if (!header.ok()) continue;
+    header->size_bytes = disk.info().size_bytes / 2;
+    chunkstore::EncodeKeyHeader(*header, block);
+    disk.Write(at, block);
+  }
+}
+
+bool IsSizeUnderstated(const env::MemoryDisk& disk) {
+  std::array<uint8_t, chunkstore::kSuperblockBytes> block;
+  return std::ranges::any_of(chunkstore::kKeyHeaderOffsets, [&](uint64_t at) {
+    disk.Read(at, block);
+    const absl::StatusOr<chunkstore::KeyHeader> header = chunkstore::DecodeKeyHeader(block);
+    return header.ok() && header->size_bytes < disk.info().size_bytes;
+  });
+}
+
 UnlockedDevice::UnlockedDevice(env::Reactor& reactor, BufferPool& pool, env::MemoryDisk& medium,
                                bool is_encrypted)
     : raw_(reactor, &medium) {
@@ -41,8 +64,9 @@ void KeyServerBay::Locate(env::Device&, bool, absl::AnyInvocable<void(absl::Stat
   reactor_.Post([done = std::move(done)]() mutable { done(absl::UnimplementedError("no light")); });
 }
 
-void KeyServerBay::Unlock(env::Device&, const chunkstore::KeyArea&,
+void KeyServerBay::Unlock(env::Device& device, const chunkstore::KeyArea& keys,
                           absl::AnyInvocable<void(absl::StatusOr<env::DiskCiphers>)> done) {
+  site_.work[Feature::kGrownDisks] += keys.header().size_bytes < device.info().size_bytes;
   auto answer = [&site = site_, done = std::move(done)]() mutable {
     if (site.key_server_is_up) {
       ++site.work[Feature::kEncryption];

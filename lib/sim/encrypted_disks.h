@@ -16,6 +16,11 @@ namespace storpool::sim {
 
 inline constexpr char kKeyServerIsDown[] = "the key server is down";
 
+// Leaves the key headers of an encrypted disk as they are just after it was enlarged.
+void UnderstateSize(env::MemoryDisk& disk);
+// Whether an intact key header gives less than the disk's size.
+bool IsSizeUnderstated(const env::MemoryDisk& disk);
+
 // A disk or journal as its store sees it, for those who format or check it.
 class UnlockedDevice {
  public:

@@ -42,6 +42,8 @@ constexpr auto kFeatureRows = [] {
       {kScrubs, "scrubs", 25, "disks are scrubbed all the time; steps"},
       {kJournals, "journals", 45, "most disks have flash journals; writes to them", {}, kNewest},
       {kEncryption, "encryption", 55, "most disks are encrypted; disks unlocked", {}, kNewest},
+      {kGrownDisks, "grown-disks", 50, "key headers lag behind the size at each start; such disks",
+       {kEncryption}},
       {kWitness, "witness", 22, "two hosts and a witness, lost and cut apart; such faults", {},
        {kOldLevel, kOneCopy}},
       {kSites, "sites", 30, "two sites and a witness, or three sites, likewise; such faults", {},

@@ -38,6 +38,7 @@ enum class Feature : uint8_t {
   kScrubs,
   kJournals,
   kEncryption,
+  kGrownDisks,
   kWitness,
   kSites,
   // What its users and its operator do.

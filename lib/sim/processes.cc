@@ -155,6 +155,7 @@ node::NodeOptions SimNode::OptionsOf(Thread& thread, const std::vector<DiskHere*
   options.listen_address = absl::StrCat(host_, ":3761");
   for (DiskHere* disk : disks) {
     if (site_.seams.before_start) site_.seams.before_start(disk->id, disk->disk);
+    if (site_.disks_grow && disk->is_encrypted) UnderstateSize(disk->disk);
     thread.devices.push_back(
         std::make_unique<SimDevice>(site_, *thread.reactor, &disk->disk, disk->id));
     options.disks.push_back(

@@ -45,6 +45,7 @@ ClusterOptions OptionsOf(const RunOptions& options, SharedVolume& shared) {
   cluster.cleaning = on.Has(kCleaning);
   cluster.hard_disks = on.Has(kHardDisks);
   cluster.encrypted = on.Has(kEncryption);
+  cluster.disks_grow = on.Has(kGrownDisks);
   cluster.keyrings = on.HasAny({kRotation, kRestrictedHosts});
   cluster.disks_fill_up = cluster.load.may_lack_room = on.Has(kFullDisks);
   cluster.load.may_lose_reads = on.HasAny({kFailingDisks, kHungDisks, kBitRot});

@@ -156,6 +156,7 @@ struct Site {
   // By host; all metadata daemons share one. Empty: the secret never changes.
   std::map<std::string, SimKeyring> keyrings = {};
   bool disks_fill_up = false;  // ClusterOptions::disks_fill_up
+  bool disks_grow = false;     // An encrypted one is larger than its key headers say at each start.
   bool direct_reads = false;   // ClusterOptions::direct_reads
   Layout layout = Layout::kNoSites;
   Work work = {};
