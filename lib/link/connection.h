@@ -76,6 +76,8 @@ class Connection : private env::StreamHandler, private wire::FrameReader::Sink {
   void Close();
 
   bool ready() const { return state_ == State::kReady; }
+  // Ready, and not silent for longer than keep-alives are apart.
+  bool is_heard() const { return ready() && (heard_ || silent_ticks_ < 2); }
   bool closed() const { return state_ == State::kClosed; }
   // The highest protocol that both sides speak, once ready.
   uint16_t protocol() const { return protocol_; }

@@ -62,5 +62,8 @@ inline constexpr uint32_t kHistoriesLevel = 6;
 inline constexpr uint32_t kMetadataBudgetsLevel = 6;
 // The metadata copy on the disks is the whole state, and a restore continues from it.
 inline constexpr uint32_t kWholeCopyLevel = 6;
+inline constexpr uint32_t kAcceptedRisksLevel = 6;
+// The leader offers the lead to a daemon that would serve more after a cut.
+inline constexpr uint32_t kHandoverLevel = 6;
 
 }  // namespace storpool::model

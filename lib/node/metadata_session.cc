@@ -363,6 +363,7 @@ void MetadataSession::Beat() {
     drives_.ReportKeys(disk->id(), room);
     ReportRefusedSessions(*disk, room);
   }
+  if (services_.reactor_index == 0) beat.set_heard_nodes(peers_.HeardNodes());
   changes_.Report(beat);
   meter_.AddActivity(beat);
   for (size_t place = 0; place < drives_.places(); ++place) {

@@ -201,6 +201,14 @@ void Peers::Stop() {
   for (auto& [id, peer] : peers_) peer->Stop();
 }
 
+uint64_t Peers::HeardNodes() const {
+  uint64_t nodes = 0;
+  for (const auto& [reactor, connection] : links_.all()) {
+    if (connection->is_heard()) nodes |= uint64_t{1} << reactor.node.value();
+  }
+  return nodes;
+}
+
 void Peers::ConnectAnew() {
   for (auto& [id, peer] : peers_) peer->Drop(absl::UnavailableError("our disks have changed"));
 }

@@ -37,6 +37,8 @@ class Peers {
   // What our hello says has changed.
   void ConnectAnew();
   void Stop();
+  // As Heartbeat.heard_nodes.
+  uint64_t HeardNodes() const;
 
  private:
   class Peer;

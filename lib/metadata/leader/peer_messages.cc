@@ -149,9 +149,12 @@ void Leader::OnHeartbeat(const PeerState& peer, const Heartbeat& message) {
   pace_orders_.OnHeartbeat(peer, message);
   (peer.kind == PeerKind::kNode ? live_.FactsOfNode(peer.id) : live_.FactsOfClient(peer.id))
       .security = message.security();
-  if (peer.kind == PeerKind::kNode) live_.SetOpening(peer.id, message);
-  if (peer.kind == PeerKind::kNode) drive_orders_.OnHeartbeat(peer.id, message);
-  if (peer.kind == PeerKind::kClient) {
+  if (peer.kind == PeerKind::kNode) {
+    live_.SetOpening(peer.id, message);
+    drive_orders_.OnHeartbeat(peer.id, message);
+    live_.FactsOfNode(peer.id).heard_nodes =
+        message.has_heard_nodes() ? std::optional(message.heard_nodes()) : std::nullopt;
+  } else {
     live_.SetRequests(peer.id, {message.oldest_request(), reactor_.Now()});
     const auto& expiring = message.expiring_certificates();
     live_.FactsOfClient(peer.id).expiring_certificates.assign(expiring.begin(), expiring.end());

@@ -36,6 +36,8 @@ uint32_t LevelOfKind(const Command& command) {
       return model::kProjectsLevel;
     case Command::kChangeRestriction:
       return model::kRestrictedHostsLevel;
+    case Command::kAcceptRisk:
+      return model::kAcceptedRisksLevel;
     case Command::kUpdateHistory:
       return model::kHistoriesLevel;
     case Command::kTakeCopy:

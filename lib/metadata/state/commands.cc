@@ -101,6 +101,8 @@ absl::Status ApplyToHosts(Records& r, const Command& command, Outcome& out) {
       return Apply(r, command.admit_writer(), out);
     case Command::kStopDaemons:
       return Apply(r, command.stop_daemons(), out);
+    case Command::kAcceptRisk:
+      return Apply(r, command.accept_risk(), out);
     case Command::kSetMaintenance:
       return Apply(r, command.set_maintenance(), out);
     case Command::kCompleteMaintenance:

@@ -56,6 +56,7 @@ absl::Status Apply(Records& r, const SetRelocator& c, Outcome& out);
 
 // apply_maintenance.cc
 absl::Status Apply(Records& r, const ClusterSettings& c, Outcome& out);
+absl::Status Apply(Records& r, const RiskAcceptRequest& c, Outcome& out);
 absl::Status Apply(Records& r, const SetMaintenance& c, Outcome& out);
 absl::Status Apply(Records& r, const MaintenanceCompleteRequest& c, Outcome& out);
 

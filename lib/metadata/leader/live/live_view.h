@@ -43,6 +43,8 @@ struct PeerFacts {
   uint64_t change = 0;                                  // the number of its last coming or going
   std::vector<GuestCertificate> expiring_certificates;  // of a client
   SecurityReport security;                              // of its last heartbeat
+  // Of a node, as in its last heartbeat; none if its release does not say.
+  std::optional<uint64_t> heard_nodes;
 };
 
 // From a client's registration or last heartbeat.
@@ -121,6 +123,8 @@ class LiveView {
   const BadLinks& bad_links() const { return bad_links_; }
   // What restricted hosts complain of. It can only reorder mirrors.
   const BadLinks& doubted_links() const { return doubted_links_; }
+  // Who serves together in spite of those links, as last decided.
+  const ChainCompany& company() const { return company_; }
   const Activities& activities() const { return activities_; }
   const Governor& governor() const { return governor_; }
   const TransferWatch& transfers() const { return transfers_; }
@@ -164,6 +168,7 @@ class LiveView {
   void SetRelocationBlocked(std::string why) { relocation_blocked_ = std::move(why); }
   BadLinks& bad_links() { return bad_links_; }
   BadLinks& doubted_links() { return doubted_links_; }
+  void SetCompany(ChainCompany company) { company_ = std::move(company); }
   Activities& activities() { return activities_; }
   Governor& governor() { return governor_; }
   TransferWatch& transfers() { return transfers_; }
@@ -200,6 +205,7 @@ class LiveView {
   uint64_t last_change_ = 0;
   std::string relocation_blocked_;
   BadLinks bad_links_, doubted_links_;
+  ChainCompany company_;
   Activities activities_;
   Governor governor_;
   TransferWatch transfers_;

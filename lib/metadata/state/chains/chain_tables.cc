@@ -72,6 +72,7 @@ absl::StatusOr<uint32_t> MakeTable(Records& r, const Table& policy, Outcome& out
   Table table = policy;
   table.set_id(cluster.next_table());
   table.clear_first_chains();
+  table.clear_accepted_risk();
   table.set_chains(static_cast<uint32_t>(rows->size()));
   cluster.set_next_table(cluster.next_table() + 1);
   PutCluster(r, cluster);
