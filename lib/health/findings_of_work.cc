@@ -10,7 +10,6 @@
 #include "lib/health/findings.h"
 #include "lib/health/volume_health.h"
 #include "lib/metadata/leader/live/relocation.h"
-#include "lib/metadata/state/access/restricted_hosts.h"
 #include "lib/metadata/state/chains/placing.h"
 #include "lib/metadata/state/cluster/hosts.h"
 #include "lib/metadata/state/volumes/move_source.h"
@@ -111,7 +110,7 @@ void AddFill(const metadata::Leader& leader, const metadata::FillRecord& fill, c
     return leader.live().client(client.second.id()).up;
   };
   const auto can_copy = [&](const auto& client) {
-    return is_up(client) && metadata::RestrictedHostOfClient(state, client.second.id()) == nullptr;
+    return is_up(client) && metadata::MayRunFills(state, client.second);
   };
   const VolumeHealth health = healths.Of(volume);
   if (std::ranges::none_of(state.clients(), is_up)) {
@@ -120,8 +119,10 @@ void AddFill(const metadata::Leader& leader, const metadata::FillRecord& fill, c
         .Remedy("start a client", {{Do::RESTART, {remedy::kClient}}},
                 state.clients().empty() ? "" : Subject("client", state.clients().begin()->first));
   } else if (std::ranges::none_of(state.clients(), can_copy)) {
-    waits("only restricted hosts run a client")
-        .Because("clients with the cluster secret do the copying")
+    waits(metadata::FindWitness(state) == nullptr
+              ? "only restricted hosts run a client"
+              : "only the witness or restricted hosts run a client")
+        .Because("clients with the cluster secret do the copying, except that of a witness")
         .Remedy("start a client on a storage host", {{Do::RESTART, {remedy::kClient}}});
   } else if (health.worst.down > 0) {
     const std::string table = metadata::NameOfTable(state, *state.FindTable(health.worst_table));

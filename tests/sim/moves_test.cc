@@ -18,6 +18,7 @@ TEST_F(MovesTest, ADestinationThatCannotTakeWritesIsRefused) {
   scene_.Run(2);
   EXPECT_TRUE(absl::IsResourceExhausted(MoveTo("new")));
   short_disks_.clear();
+  scene_.Run(2);  // A disk that stops counts with its last report.
   TemplateUpdateRequest two;
   two.set_name("new");
   two.set_min_copies(2);
@@ -29,6 +30,18 @@ TEST_F(MovesTest, ADestinationThatCannotTakeWritesIsRefused) {
   scene_.Detach("m");
   EXPECT_TRUE(Says(MoveTo("new"), "template new, is down"));
   scene_.Attach("m");
+  EXPECT_TRUE(scene_.Holds({1}, "m"));
+}
+
+TEST_F(MovesTest, AnotherClientGoesOnWhenTheCopierLosesItsNodes) {
+  ASSERT_NO_FATAL_FAILURE(BeginSlowMove());
+  const std::string copier =
+      absl::StrCat("client", scene_.state().fills().begin()->second.client());
+  for (const char* node : {"node3", "node4"})
+    scene_.cluster().FailLink(copier, node, env::LinkFault::kNoRoute);
+  Limit(0);
+  EXPECT_TRUE(AwaitCopies());
+  scene_.cluster().Heal();
   EXPECT_TRUE(scene_.Holds({1}, "m"));
 }
 

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/fullness.h"
 #include "lib/base/reasons.h"
+#include "lib/metadata/state/cluster/sites.h"
 #include "lib/metadata/state/iscsi/iscsi.h"
 #include "lib/model/cluster_level.h"
 
@@ -138,6 +139,9 @@ Fitnesses Controllers::Examine() {
     fitnesses[id] = IsGone(id)                   ? Fitness::kGone
                     : has_failed || !IsHeard(id) ? Fitness::kBack
                                                  : Fitness::kSteady;
+    const ClientRecord* client = state_.FindClient(id);
+    if (client != nullptr && IsWitness(state_, client->host()))  // It is far from the data.
+      fitnesses[id] = std::min(fitnesses[id], Fitness::kTroubled);
   }
   for (const auto& [id, fitness] : fitnesses) {
     if (fitness == Fitness::kGone) failed_at_[id] = context_.Now();

@@ -17,8 +17,9 @@ namespace storpool::metadata {
 // Of a controller, the worst first.
 enum class Fitness {
   kGone,
-  kTroubled,  // for one target: can listen at none of its portals in a group that exports that
-  kBack,      // was gone a short while ago
+  // A witness. Or for one target: can listen at none of its portals in a group that exports that.
+  kTroubled,
+  kBack,  // was gone a short while ago
   kSteady,
 };
 using Fitnesses = std::map<uint32_t, Fitness>;

@@ -1,12 +1,15 @@
 #include "lib/metadata/leader/volumes/fills.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/leader/live/move_checks.h"
 #include "lib/metadata/state/access/restricted_hosts.h"
+#include "lib/metadata/state/cluster/sites.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/volumes/lines.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 
 namespace storpool::metadata {
@@ -16,23 +19,73 @@ constexpr uint32_t kFillStep = 64;  // chunks between two notes in the log
 // After an error, before another session tries again: the client waits as long by itself.
 constexpr Duration kFillRest = Duration::Seconds(5);
 
+// Those that serve what the fill reads and writes.
+std::set<uint32_t> NodesOfFill(const State& state, const FillRecord& fill) {
+  std::set<uint32_t> nodes;
+  const Volume* volume = state.FindVolume(fill.volume());
+  if (volume == nullptr) return nodes;
+  for (const uint32_t table : TablesRead(state.records(), *volume)) {
+    for (const uint32_t chain : state.ChainsOfTable(table)) {
+      for (const ChainMember& member : state.FindChain(chain)->config().named().members()) {
+        const DiskRecord* disk = state.FindDisk(member.disk());
+        if (disk != nullptr && member.role() == CHAIN_ROLE_SERVING)
+          nodes.insert(disk->disk().node());
+      }
+    }
+  }
+  return nodes;
+}
+
+int64_t CountUnreached(const std::map<uint32_t, std::set<uint32_t>>& unreached_by_client,
+                       uint32_t client, const std::set<uint32_t>& nodes) {
+  const auto unreached = unreached_by_client.find(client);
+  if (unreached == unreached_by_client.end()) return 0;
+  return std::ranges::count_if(unreached->second, [&](uint32_t id) { return nodes.contains(id); });
+}
+
 }  // namespace
 
-// The connected client with the fewest fills; 0 if there is none. Programs with leased ids come and
-// go, so they copy only if no other client is up.
-uint32_t Fills::LeastBusyClient() const {
+bool MayRunFills(const State& state, const ClientRecord& client) {
+  return RestrictedHostOfClient(state, client.id()) == nullptr && !IsWitness(state, client.host());
+}
+
+// 0 if there is none. Programs with leased ids come and go, so they are a last resort.
+uint32_t Fills::BestClientFor(const FillRecord& fill) const {
+  const std::set<uint32_t> nodes = NodesOfFill(state_, fill);
+  const Sites sites(state_.records());
+  std::set<std::string> data_hosts, data_sites;
+  for (const uint32_t id : nodes) {
+    if (const Node* node = state_.FindNode(id)) data_hosts.insert(node->host());
+    data_sites.insert(sites.OfNode(id));
+  }
   std::map<uint32_t, uint32_t> fills;
+  for (const auto& [lineage, other] : state_.fills()) ++fills[other.client()];
+  const auto unreached = context_.live.bad_links().clients();
+  const auto failed = failed_.find(fill.lineage());
+  const auto cost = [&](const ClientRecord& client) {
+    return std::tuple(CountUnreached(unreached, client.id(), nodes), client.lease() != 0,
+                      failed != failed_.end() && failed->second.client == client.id(),
+                      !data_sites.contains(sites.OfHost(client.host())),
+                      !data_hosts.contains(client.host()), fills[client.id()]);
+  };
+  const ClientRecord* best = nullptr;
   for (const auto& [id, client] : state_.clients()) {
-    if (client.lease() != 0 && !fills.empty()) break;
-    if (RestrictedHostOfClient(state_, client.id()) != nullptr) continue;
-    if (context_.live.client(client.id()).up && !client.lease_ended()) fills[client.id()] = 0;
+    if (!context_.live.client(client.id()).up || client.lease_ended()) continue;
+    if (!MayRunFills(state_, client)) continue;
+    if (best == nullptr || cost(client) < cost(*best)) best = &client;
   }
-  for (const auto& [lineage, fill] : state_.fills()) {
-    if (const auto it = fills.find(fill.client()); it != fills.end()) ++it->second;
-  }
-  const auto least = std::min_element(
-      fills.begin(), fills.end(), [](const auto& a, const auto& b) { return a.second < b.second; });
-  return least == fills.end() ? 0 : least->first;
+  return best == nullptr ? 0 : best->id();
+}
+
+bool Fills::NeedsAnotherClient(const FillRecord& fill) const {
+  const ClientRecord* client = state_.FindClient(fill.client());
+  if (client != nullptr && !MayRunFills(state_, *client)) return true;
+  const auto unreached = context_.live.bad_links().clients();
+  if (!unreached.contains(fill.client())) return false;
+  const uint32_t best = BestClientFor(fill);
+  const std::set<uint32_t> nodes = NodesOfFill(state_, fill);
+  return best != 0 &&
+         CountUnreached(unreached, best, nodes) < CountUnreached(unreached, fill.client(), nodes);
 }
 
 // Any two of them may be copying to the same disk.
@@ -58,9 +111,11 @@ void Fills::Decide() {
     if (fill.client() == 0) {
       const auto failed = failed_.find(lineage);
       if (failed != failed_.end() && context_.Now() < failed->second.rests_until) continue;
-      const uint32_t client = LeastBusyClient();
+      const uint32_t client = BestClientFor(fill);
       if (client != 0) Change(fill, client, 0, 0, false);
-    } else if (RestrictedHostOfClient(state_, fill.client()) != nullptr) {  // since it began
+    } else if (NeedsAnotherClient(fill)) {
+      if (!changing_.contains(lineage)) SendStop(lineage, fill.client(), fill.generation());
+      orders_.erase(lineage);
       Change(fill, 0, 0, 0, false);
     } else if (!context_.live.client(fill.client()).up) {
       if (context_.Now() - context_.live.client(fill.client()).last_heard >=
@@ -161,7 +216,7 @@ void Fills::OnReport(uint32_t client, const FillReport& message) {
             absl::StrCat("the copying for ", Called(*volume), " stopped: ", message.error(),
                          "; retrying in ", kFillRest.millis() / 1000, " s"));
       }
-      failed = {message.error(), context_.Now() + kFillRest};
+      failed = {message.error(), context_.Now() + kFillRest, client};
       return Change(fill, 0, 0, 0, false);
     }
     if (!message.done() && message.next() < fill.next() + kFillStep) return;

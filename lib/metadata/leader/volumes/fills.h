@@ -1,9 +1,10 @@
 // Who copies what a clone lacks from its foreign parents (design 9.4): one connected client for
-// each fill, of those that have the fewest. The fills share the operator's limit for background
-// work, and wait while they would take the last space of a disk.
+// each fill, which reaches the data and is near it. The fills share the operator's limit for
+// background work, and wait while they would take the last space of a disk.
 //
 // Invariants: the log has how far a fill is; whoever takes over begins there. One change of a fill
-// is under way at a time, and what its client says meanwhile is looked at after it.
+// is under way at a time, and what its client says meanwhile is looked at after it. No fill
+// runs on a witness or a restricted host.
 #pragma once
 
 #include <cstdint>
@@ -18,6 +19,8 @@
 #include "storpool/v1/control.pb.h"
 
 namespace storpool::metadata {
+
+bool MayRunFills(const State& state, const ClientRecord& client);
 
 class Fills {
  public:
@@ -42,7 +45,8 @@ class Fills {
     bool operator==(const Order&) const = default;
   };
 
-  uint32_t LeastBusyClient() const;
+  uint32_t BestClientFor(const FillRecord& fill) const;
+  bool NeedsAnotherClient(const FillRecord& fill) const;
   uint64_t RateOfEach() const;
   void Change(const FillRecord& fill, uint32_t client, uint32_t generation, uint32_t next,
               bool done);
@@ -58,6 +62,7 @@ class Fills {
   struct Failed {
     std::string error;  // an alarm was raised
     Instant rests_until;
+    uint32_t client = 0;
   };
   std::map<uint64_t, Failed> failed_;  // by lineage
 };
