@@ -51,6 +51,12 @@ TEST(PlanTest, TheSmallestGroupLimitsAHybrid) {
   for (const ReplicationChain& chain : plan.chains()) EXPECT_EQ(chain.disks.back(), 301u);
 }
 
+TEST(PlanTest, ALostNodeThatNothingReplacesStillLimitsTheCapacity) {
+  std::vector<Disk> disks = Nodes(2);
+  disks[1].capacity = 1_TiB;
+  EXPECT_EQ(Plan::Create(disks, {.replication = 2})->WithoutNode(2)->capacity(), 1_TiB);
+}
+
 TEST(PlanTest, RefusesBadInput) {
   using enum ErrorCode;
   EXPECT_EQ(Plan::Create(Nodes(2), {}).error().code(), kNoSpace);

@@ -91,9 +91,10 @@ std::string NotesOn(const DiskInfo& info) {
   if (info.has_opened_percent()) return absl::StrCat(disk, " is ", reason, "\n");
   return absl::StrCat(
       reason.empty() ? "" : absl::StrCat(disk, " is ", StateOf(info), ": ", reason, "\n"),
-      info.rebuild_in_seconds() == 0 ? ""
-                                     : absl::StrCat("other disks take the chains of ", disk, " in ",
-                                                    FormatSeconds(info.rebuild_in_seconds()), "\n"),
+      info.rebuild_in_seconds() == 0
+          ? ""
+          : absl::StrCat("other disks take the chains of ", disk, " in ",
+                         FormatSeconds(info.rebuild_in_seconds()), ", as far as they can\n"),
       new_room.empty() ? "" : absl::StrCat(disk, " has new space: ", new_room, "\n"),
       progress.empty() ? "" : absl::StrCat("scrub of ", disk, ": ", progress, "\n"),
       info.scrub().found() == 0

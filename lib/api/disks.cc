@@ -130,7 +130,8 @@ void Admin::Call(const DiskListRequest&, Done<DiskListAnswer> done) {
       info->add_placement_groups(std::move(group));
     const auto& working = live().activities().disks();
     if (working.contains(disk)) *info->mutable_rates() = working.at(disk).rates();
-    if (const auto left = leader_.disk_losses().RebuildIn(disk, clock_.Now())) {
+    if (const auto left = leader_.disk_losses().RebuildIn(disk, clock_.Now());
+        left && !leader_.disk_losses().ProspectOf(disk).is_hopeless()) {
       info->set_rebuild_in_seconds(static_cast<uint64_t>(left->millis() + 999) / 1000);
     }
   }

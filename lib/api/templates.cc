@@ -15,26 +15,27 @@ namespace storpool::api {
 namespace {
 
 // Room for client data on the disks of one group, copies not taken off.
-GroupRoom RoomOf(const metadata::State& state, const metadata::LiveView& live,
+GroupRoom RoomOf(const metadata::State& state, const metadata::PlannedRooms& rooms,
                  const std::string& name) {
   GroupRoom sum;
   const PlacementGroup* group = state.FindGroup(name);
   if (group == nullptr) return sum;
   for (const uint32_t disk : group->disks()) {
-    const DiskRoom* room = live.room(disk);
-    if (room == nullptr) continue;
-    sum.set_capacity_bytes(sum.capacity_bytes() + room->usable_bytes());
-    sum.set_free_bytes(sum.free_bytes() + room->free_bytes());
+    const auto room = rooms.find(disk);
+    if (room == rooms.end()) continue;
+    sum.set_capacity_bytes(sum.capacity_bytes() + room->second.usable_bytes());
+    sum.set_free_bytes(sum.free_bytes() + room->second.free_bytes());
   }
   return sum;
 }
 
-void AddRoom(const metadata::State& state, const metadata::LiveView& live, TemplateInfo& info) {
+void AddRoom(const metadata::State& state, const metadata::PlannedRooms& rooms,
+             TemplateInfo& info) {
   const Template& t = info.template_();
-  *info.mutable_place_head() = RoomOf(state, live, t.place_head());
-  *info.mutable_place_all() = RoomOf(state, live, t.place_all());
-  *info.mutable_place_tail() = RoomOf(state, live, t.place_tail());
-  const health::TableCapacity capacity = health::CapacityOfTable(t.table(), state, live);
+  *info.mutable_place_head() = RoomOf(state, rooms, t.place_head());
+  *info.mutable_place_all() = RoomOf(state, rooms, t.place_all());
+  *info.mutable_place_tail() = RoomOf(state, rooms, t.place_tail());
+  const health::TableCapacity capacity = health::CapacityOfTable(t.table(), state, rooms);
   info.set_capacity_bytes(capacity.capacity_bytes);
   info.set_free_bytes(capacity.available_bytes);
 }
@@ -88,6 +89,7 @@ void LimitToQuota(const metadata::State& state, const Project& project, Template
 void Admin::Call(const TemplateListRequest& request, Done<TemplateListAnswer> done) {
   TemplateListAnswer answer;
   const metadata::ChainSizes sizes(state(), live());
+  const metadata::PlannedRooms rooms = metadata::RoomsAsPlanned(state(), live());
   const std::string& project = done.caller().project();
   for (const auto& [id, t] : state().templates()) {
     if (!metadata::MayUseTemplate(state(), project, t.id())) continue;
@@ -96,7 +98,7 @@ void Admin::Call(const TemplateListRequest& request, Done<TemplateListAnswer> do
     *info->mutable_template_() = t;
     info->set_chains(state().FindTable(t.table())->chains());
     AddVolumes(state(), project, *info);
-    AddRoom(state(), live(), *info);
+    AddRoom(state(), rooms, *info);
     const Project* own = metadata::FindProject(state(), project);
     own != nullptr ? LimitToQuota(state(), *own, *info) : AddStored(state(), sizes, *info);
   }

@@ -71,11 +71,15 @@ std::set<std::string> AwaitedDisks(const metadata::State& state,
 }
 
 std::string WhenRebuilt(const metadata::Leader& leader, uint32_t disk, Instant now) {
+  const metadata::RebuildProspect prospect = leader.disk_losses().ProspectOf(disk);
+  if (prospect.is_hopeless()) return "its chains cannot be rebuilt on other disks meanwhile";
   const int64_t millis = leader.disk_losses().RebuildIn(disk, now).value_or(Duration()).millis();
   if (millis == 0)
     return "the rebuild delay has passed: its chains are rebuilt on other disks where possible";
   return absl::StrCat("in ", FormatSeconds(static_cast<uint64_t>(millis + 999) / 1000),
-                      " its chains will be rebuilt on other disks");
+                      prospect.left == 0
+                          ? " its chains will be rebuilt on other disks"
+                          : " other disks will take some of its chains, but not all");
 }
 
 }  // namespace storpool::health

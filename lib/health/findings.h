@@ -61,7 +61,7 @@ const char* OldMetadataCaution(const metadata::Leader& leader, uint32_t node);
 
 // "node 3".
 std::string Subject(const char* what, uint64_t id);
-// "in 9 min 58 s other disks take its chains", for a disk that is out.
+// Whether and when other disks take the chains of a disk that is out.
 std::string WhenRebuilt(const metadata::Leader& leader, uint32_t disk, Instant now);
 
 // "disk 301 of host host3": those that are to keep a copy of the chain, but are not up.

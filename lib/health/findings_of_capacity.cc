@@ -1,4 +1,5 @@
-// Findings about the space of the cluster as a whole: growth, unused disks, space for a rebuild.
+// Findings about the space of the cluster as a whole: growth, unused disks, space for a rebuild,
+// and small sites.
 
 #include <algorithm>
 #include <map>
@@ -45,25 +46,26 @@ void SumCapacity(const metadata::Leader& leader, Capacity& capacity) {
 }
 
 // Raw bytes until the first disk is full, if new data is spread like the stored data.
-double GrowthUntilFull(const metadata::Leader& leader, const Capacity& capacity) {
-  auto least = static_cast<double>(capacity.free_bytes());
-  for (const auto& [id, record] : leader.state().disks()) {
-    const DiskRoom* space = SpaceOfDisk(record.disk().id(), leader.state(), leader.live());
-    if (space == nullptr || space->stored_bytes() == 0) continue;
-    const double share =
-        static_cast<double>(space->stored_bytes()) / static_cast<double>(capacity.stored_bytes());
-    least = std::min(least, static_cast<double>(space->free_bytes()) / share);
+double GrowthUntilFull(const metadata::PlannedRooms& rooms) {
+  double stored = 0, least = 0;
+  for (const auto& [disk, room] : rooms) {
+    stored += static_cast<double>(room.stored_bytes());
+    least += static_cast<double>(room.free_bytes());
+  }
+  for (const auto& [disk, room] : rooms) {
+    if (room.stored_bytes() == 0) continue;
+    const double share = static_cast<double>(room.stored_bytes()) / stored;
+    least = std::min(least, static_cast<double>(room.free_bytes()) / share);
   }
   return least;
 }
 
-void AddGrowth(const metadata::Leader& leader, Capacity& capacity, Findings& findings) {
-  const metadata::Growth& growth = leader.live().growth();
+void AddGrowth(const metadata::Growth& growth, const metadata::PlannedRooms& rooms,
+               Capacity& capacity, Findings& findings) {
   capacity.set_growth_bytes_per_day(growth.bytes_per_day());
   capacity.set_growth_over_seconds(static_cast<uint64_t>(growth.span().millis() / 1000));
   if (growth.bytes_per_day() <= 0) return;
-  const double days =
-      GrowthUntilFull(leader, capacity) / static_cast<double>(growth.bytes_per_day());
+  const double days = GrowthUntilFull(rooms) / static_cast<double>(growth.bytes_per_day());
   capacity.set_full_in_seconds(static_cast<uint64_t>(std::min(days, 1e6) * kDaySeconds));
   if (capacity.growth_over_seconds() < kDaySeconds ||
       capacity.full_in_seconds() >= kFullSoonSeconds)
@@ -147,15 +149,65 @@ void AddRebuildSpace(const metadata::Leader& leader, const PlacementGroup& group
   }
 }
 
+// With no more sites than copies, each site holds a copy of everything.
+void AddSmallSites(const metadata::State& state, const metadata::PlannedRooms& rooms,
+                   const PlacementGroup& group, uint32_t copies, Findings& findings) {
+  const metadata::Sites sites(state.records());
+  std::map<std::string, uint64_t> usable;
+  uint64_t all_usable = 0, all_stored = 0;
+  for (const uint32_t disk : group.disks()) {
+    const metadata::DiskRecord* record = state.FindDisk(disk);
+    if (record == nullptr) continue;
+    usable[sites.OfNode(record->disk().node())] += record->disk().size_bytes();
+    all_usable += record->disk().size_bytes();
+    if (rooms.contains(disk)) all_stored += rooms.at(disk).stored_bytes();
+  }
+  if (usable.size() < 2 || usable.size() > copies) return;
+  for (const auto& [site, bytes] : usable) {
+    const uint64_t elsewhere = (all_usable - bytes) / (copies - 1), stored = all_stored / copies;
+    const bool is_short = stored > bytes / 100 * metadata::kDiskFillingPercent;
+    if (bytes >= elsewhere || (bytes * 2 > elsewhere && !is_short)) continue;
+    findings
+        .Add(Finding::WARNING, "site-too-small", site,
+             absl::StrCat(site, " has too little space in placement group ", group.name(),
+                          ": it limits volume data to ", FormatSize(bytes)))
+        .Because(absl::StrCat("it needs a copy of everything; ", FormatSize(stored),
+                              " are stored, and the other disks could hold ",
+                              FormatSize(elsewhere)))
+        .Until("it has space for its copies")
+        .Remedy(
+            "add disks there",
+            {Do::SUPPLY_DRIVE, {"storpoolctl placementGroup $0 addDisk DISK_ID", group.name()}});
+  }
+}
+
+// Of the tables that spread one group over sites: the most copies, by group.
+std::map<std::string, uint32_t> CopiesAcrossSites(const metadata::State& state) {
+  std::map<std::string, uint32_t> most;
+  if (metadata::Sites(state.records()).empty()) return most;
+  for (const auto& [id, table] : state.tables()) {
+    const auto groups = metadata::CopiesByGroupOf(table);
+    const absl::StatusOr<placement::Policy> policy = metadata::PolicyOf(state, table);
+    if (groups.size() != 1 || !policy.ok() || policy->sites < 2) continue;
+    uint32_t& copies = most[groups.begin()->first];
+    copies = std::max(copies, table.replication());
+  }
+  return most;
+}
+
 }  // namespace
 
 Findings OfCapacity(const metadata::Leader& leader, StatusAnswer& answer) {
   Findings findings;
   SumCapacity(leader, *answer.mutable_capacity());
-  AddGrowth(leader, *answer.mutable_capacity(), findings);
+  const metadata::PlannedRooms rooms = metadata::RoomsAsPlanned(leader.state(), leader.live());
+  AddGrowth(leader.live().growth(), rooms, *answer.mutable_capacity(), findings);
   for (const auto& [name, copies] : CopiesByGroup(leader.state())) {
     if (const PlacementGroup* group = leader.state().FindGroup(name))
       AddRebuildSpace(leader, *group, copies, findings);
+  }
+  for (const auto& [name, copies] : CopiesAcrossSites(leader.state())) {
+    AddSmallSites(leader.state(), rooms, *leader.state().FindGroup(name), copies, findings);
   }
   AddUnusedDisks(leader.state(), findings);
   return findings;

@@ -7,8 +7,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "lib/base/size.h"
-#include "lib/health/capacity.h"
 #include "lib/health/metadata_roles.h"
 #include "lib/health/sites.h"
 #include "lib/metadata/leader/live/site_cuts.h"
@@ -148,51 +146,14 @@ void AddCrowdedChains(const metadata::Leader& leader, const metadata::Sites& sit
   }
 }
 
-// With no more sites than copies, each site holds a copy of everything.
-void AddSmallSites(const metadata::Leader& leader, const metadata::Sites& sites,
-                   const PlacementGroup& group, uint32_t copies, Findings& findings) {
-  const metadata::State& state = leader.state();
-  std::map<std::string, uint64_t> usable;
-  uint64_t all_usable = 0, all_stored = 0;
-  for (const uint32_t disk : group.disks()) {
-    const DiskRoom* space = SpaceOfDisk(disk, state, leader.live());
-    if (space == nullptr) return;  // Its site would look smaller than it is.
-    usable[SiteOfDisk(state, sites, disk)] += space->usable_bytes();
-    all_usable += space->usable_bytes();
-    all_stored += space->stored_bytes();
-  }
-  if (usable.size() < 2 || usable.size() > copies) return;
-  for (const auto& [site, bytes] : usable) {
-    const uint64_t elsewhere = (all_usable - bytes) / (copies - 1), stored = all_stored / copies;
-    const bool is_short = stored > bytes / 100 * metadata::kDiskFillingPercent;
-    if (bytes >= elsewhere || (bytes * 2 > elsewhere && !is_short)) continue;
-    findings
-        .Add(Finding::WARNING, "site-too-small", site,
-             absl::StrCat(site, " has too little space in placement group ", group.name(),
-                          ": it limits volume data to ", FormatSize(bytes)))
-        .Because(absl::StrCat("it needs a copy of everything; ", FormatSize(stored),
-                              " are stored, and the other disks could hold ",
-                              FormatSize(elsewhere)))
-        .Until("it has space for its copies")
-        .Remedy(
-            "add disks there",
-            {Do::SUPPLY_DRIVE, {"storpoolctl placementGroup $0 addDisk DISK_ID", group.name()}});
-  }
-}
-
 void AddTablesOfSites(const metadata::Leader& leader, const metadata::Sites& sites,
                       Findings& findings) {
   const metadata::State& state = leader.state();
   std::map<uint32_t, uint32_t> min_copies = metadata::MinCopiesOfTables(state);
-  std::map<std::string, uint32_t> copies_by_group;
   for (const auto& [id, table] : state.tables()) {
     const absl::StatusOr<placement::Policy> policy = metadata::PolicyOf(state, table);
     if (!policy.ok() || policy->sites < 2) continue;
     AddCrowdedChains(leader, sites, table, policy->sites, findings);
-    if (const auto groups = metadata::CopiesByGroupOf(table); groups.size() == 1) {
-      uint32_t& copies = copies_by_group[groups.begin()->first];
-      copies = std::max(copies, table.replication());
-    }
     const Template* own = state.records().templates.Find(table.template_id());
     const uint32_t needed = std::max(min_copies[table.id()], own ? own->min_copies() : 0);
     if (needed < policy->sites) continue;
@@ -209,9 +170,6 @@ void AddTablesOfSites(const metadata::Leader& leader, const metadata::Sites& sit
                                     policy->sites - 1)
                      : remedy::Step("storpoolctl template TEMPLATE update minCopies $0",
                                     policy->sites - 1)});
-  }
-  for (const auto& [name, copies] : copies_by_group) {
-    AddSmallSites(leader, sites, *state.FindGroup(name), copies, findings);
   }
 }
 

@@ -12,6 +12,7 @@ namespace storpool::placement {
 namespace {
 
 // Chunks are spread evenly over the chains, so the disk with the least space per chain decides.
+// A lost disk that nothing replaces counts too: it must catch up when it returns.
 uint64_t CapacityOfRows(const std::vector<Disk>& disks, const std::vector<Row>& rows) {
   std::map<DiskId, uint64_t> chains;
   for (const Row& row : rows) {
@@ -19,7 +20,7 @@ uint64_t CapacityOfRows(const std::vector<Disk>& disks, const std::vector<Row>& 
   }
   std::vector<absl::uint128> limits;
   for (const Disk& disk : disks) {
-    if (!disk.stays || !chains.contains(disk.id)) continue;
+    if (!chains.contains(disk.id)) continue;
     limits.push_back(absl::uint128(disk.size_bytes) * rows.size() / chains[disk.id]);
   }
   return limits.empty() ? 0 : static_cast<uint64_t>(std::ranges::min(limits));
@@ -54,7 +55,8 @@ absl::StatusOr<Forecast> ForecastTable(std::vector<Disk> disks, const Policy& po
     forecast.rebuilt[i] = chains[i].wanted;
     forecast.obstacle = absl::DataLossError("some chains have all their copies on the lost nodes");
   }
-  forecast.capacity_bytes = CapacityOfRows(disks, forecast.rebuilt);
+  if (std::ranges::any_of(disks, &Disk::stays))
+    forecast.capacity_bytes = CapacityOfRows(disks, forecast.rebuilt);
   return forecast;
 }
 

@@ -84,6 +84,17 @@ std::optional<Duration> DiskLosses::RebuildIn(uint32_t disk, Instant now) const 
   return std::max(rebuild_delay() - waited, MaintenanceLeft(record->disk().node(), now));
 }
 
+RebuildProspect DiskLosses::ProspectOf(uint32_t disk) const {
+  constexpr Duration kKeptFor = Duration::Seconds(5);  // Free space changes meanwhile.
+  const std::tuple made_of(state_.cluster().generation(), state_.SectionVersion("disks"),
+                           context_.live.rooms());
+  if (!prospects_ || prospects_->made_of != made_of ||
+      context_.Now() - prospects_->made_at >= kKeptFor) {
+    prospects_ = {made_of, context_.Now(), ForecastRebuilds(state_, context_.live)};
+  }
+  return prospects_->by_disk[disk];
+}
+
 // The time of day counts once, for how much another leader has seen of it, and can only shorten it.
 void DiskLosses::NoteMaintenance(const Command& command) {
   if (command.has_set_maintenance())

@@ -10,10 +10,12 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "lib/base/types.h"
 #include "lib/metadata/leader/core/context.h"
+#include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/leader/peers/id_guard.h"
 #include "lib/metadata/state/state.h"
 #include "storpool/v1/control.pb.h"
@@ -40,6 +42,8 @@ class DiskLosses {
   // Until then; none: it is not out.
   std::optional<Duration> RebuildIn(uint32_t disk, Instant now) const;
   Duration rebuild_delay() const;
+  // For people only: it may be a little outdated.
+  RebuildProspect ProspectOf(uint32_t disk) const;
 
   // When the leader begins, and after every command.
   void NoteMaintenance(const Command& command);
@@ -52,11 +56,18 @@ class DiskLosses {
     DiskFailed report;
   };
 
+  struct Prospects {
+    std::tuple<uint64_t, uint64_t, size_t> made_of;  // generation, version of the disks, rooms
+    Instant made_at;
+    std::map<uint32_t, RebuildProspect> by_disk;
+  };
+
   const Context& context_;
   const State& state_;
   std::map<uint32_t, Failure> failed_;            // that are to go out
   std::map<uint32_t, Instant> down_since_;        // disks, as this leader saw it
   std::map<uint32_t, Instant> maintenance_ends_;  // by node
+  mutable std::optional<Prospects> prospects_;    // one answer asks about many disks
 };
 
 }  // namespace storpool::metadata

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/metadata/leader/live/mirror_state.h"
+#include "lib/metadata/leader/live/planned_space.h"
 #include "lib/metadata/state/chains/placing.h"
 #include "lib/metadata/state/chains/recovery.h"
 #include "lib/metadata/state/errors.h"
@@ -60,11 +61,8 @@ std::string WhyTooFewCopies(const State& state, const LiveView& live, uint32_t t
 std::set<uint32_t> DisksWhere(const State& state, const LiveView& live,
                               bool (*holds)(const DiskRoom&)) {
   std::set<uint32_t> disks;
-  for (const auto& [id, record] : state.disks()) {
-    const DiskRoom* room = live.room(record.disk().id());
-    if (room != nullptr && record.disk().state() == Disk::UP && holds(*room)) {
-      disks.insert(record.disk().id());
-    }
+  for (const auto& [disk, room] : RoomsAsPlanned(state, live)) {
+    if (holds(room)) disks.insert(disk);
   }
   return disks;
 }
@@ -85,10 +83,13 @@ std::set<uint32_t> DisksShortOfSpace(const State& state, const LiveView& live) {
 
 uint32_t DiskOfTableAmong(const State& state, uint32_t table, const std::set<uint32_t>& disks) {
   if (disks.empty()) return 0;
-  for (const uint32_t disk : state.DisksOfTable(table)) {
-    if (disks.contains(disk)) return disk;
+  std::set<uint32_t> holders = state.DisksOfTable(table);
+  for (const uint32_t chain : state.ChainsOfTable(table)) {
+    const auto& planned = state.FindChain(chain)->desired();
+    holders.insert(planned.begin(), planned.end());
   }
-  return 0;
+  const auto found = std::ranges::find_first_of(holders, disks);
+  return found == holders.end() ? 0 : *found;
 }
 
 absl::Status CheckMove(const State& state, const LiveView& live, const VolumeUpdateRequest& update,

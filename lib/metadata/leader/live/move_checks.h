@@ -16,9 +16,9 @@ inline constexpr uint64_t kPercentLeftByCopies = 5;
 
 // What copies may still take of a disk.
 uint64_t BytesForCopies(const DiskRoom& room);
-// The disks that are up, and of which copies may take nothing more.
+// The disks of which copies may take nothing more, once they hold what is planned for them.
 std::set<uint32_t> DisksShortOfSpace(const State& state, const LiveView& live);
-// One of `disks` that holds chains of the table; 0 if none does.
+// One of `disks` that holds chains of the table, or is to; 0 if there is none.
 uint32_t DiskOfTableAmong(const State& state, uint32_t table, const std::set<uint32_t>& disks);
 
 // OK also if the request moves nothing, or fails for another reason.

@@ -61,14 +61,6 @@ uint64_t MeanOf(const State& state, const ChainSizes& sizes, uint32_t table) {
   return count == 0 ? 0 : bytes / count;
 }
 
-uint64_t BytesOfChain(const StoredByChain& stored, uint32_t chain) {
-  const auto& chains = stored.chains();
-  const auto found = std::lower_bound(chains.begin(), chains.end(), chain);
-  const auto index = static_cast<int>(found - chains.begin());
-  if (found == chains.end() || *found != chain || index >= stored.blocks_size()) return 0;
-  return stored.blocks(index) * kBlockBytes;
-}
-
 // As placement sees them; `chain_bytes`: what one more chain would put there.
 std::vector<placement::Disk> DisksFor(const State& state, const LiveView& live,
                                       uint64_t chain_bytes, const std::set<uint32_t>& gone,
@@ -108,6 +100,11 @@ placement::Chain ChainFor(const ChainRecord& record) {
   return chain;
 }
 
+void TakeOutOfLoad(const placement::Chain& chain, std::map<DiskId, placement::Load>& elsewhere) {
+  for (DiskId disk : chain.wanted) --elsewhere[disk].chains;
+  if (!chain.wanted.empty()) --elsewhere[chain.wanted.back()].tails;
+}
+
 void PlanOne(const State& state, const Table& table, const std::vector<placement::Disk>& disks,
              const std::set<uint32_t>& gone, std::map<DiskId, placement::Load> elsewhere,
              RelocationPlan& plan) {
@@ -115,9 +112,7 @@ void PlanOne(const State& state, const Table& table, const std::vector<placement
   if (!policy.ok()) return;
   std::vector<placement::Chain> chains;
   for (uint32_t raw : state.ChainsOfTable(table.id())) {
-    chains.push_back(ChainFor(*state.FindChain(raw)));
-    for (DiskId disk : chains.back().wanted) --elsewhere[disk].chains;
-    if (!chains.back().wanted.empty()) --elsewhere[chains.back().wanted.back()].tails;
+    TakeOutOfLoad(chains.emplace_back(ChainFor(*state.FindChain(raw))), elsewhere);
   }
   for (const auto& [key, former] : state.formers()) {
     if (former.chain() >> 16 != table.id()) continue;
@@ -150,6 +145,14 @@ uint64_t SpaceForMoves(const DiskRoom& room) {
   return room.free_bytes() > reserve ? room.free_bytes() - reserve : 0;
 }
 
+uint64_t BytesOfChain(const StoredByChain& stored, uint32_t chain) {
+  const auto& chains = stored.chains();
+  const auto found = std::lower_bound(chains.begin(), chains.end(), chain);
+  const auto index = static_cast<int>(found - chains.begin());
+  if (found == chains.end() || *found != chain || index >= stored.blocks_size()) return 0;
+  return stored.blocks(index) * kBlockBytes;
+}
+
 ChainSizes::ChainSizes(const State& state, const LiveView& live) : live_(live) {
   for (const auto& [raw, record] : state.chains()) {
     for (uint32_t disk : ServingOf(Standing(record))) ++served_[disk];
@@ -178,6 +181,42 @@ RelocationPlan PlanRelocation(const State& state, const LiveView& live,
     PlanOne(state, table, DisksFor(state, live, chain_bytes, gone, present), gone, load, plan);
   }
   return plan;
+}
+
+// Only the chains of those disks are planned, which is cheap also in a large cluster.
+std::map<uint32_t, RebuildProspect> ForecastRebuilds(const State& state, const LiveView& live) {
+  std::set<uint32_t> out, up;
+  for (const auto& [id, record] : state.disks()) {
+    (record.disk().state() == Disk::UP ? up : out).insert(record.disk().id());
+  }
+  const auto is_out = [&out](DiskId disk) { return out.contains(disk.value()); };
+  const std::map<DiskId, placement::Load> load = PlacedLoad(state);
+  const ChainSizes sizes(state, live);
+  std::map<uint32_t, RebuildProspect> prospects;
+  for (const auto& [id, table] : state.tables()) {
+    std::vector<placement::Chain> chains;
+    std::map<DiskId, placement::Load> elsewhere = load;
+    for (uint32_t raw : state.ChainsOfTable(table.id())) {
+      placement::Chain chain = ChainFor(*state.FindChain(raw));
+      if (std::ranges::none_of(chain.wanted, is_out)) continue;
+      TakeOutOfLoad(chains.emplace_back(std::move(chain)), elsewhere);
+    }
+    if (chains.empty()) continue;
+    const absl::StatusOr<placement::Policy> policy = PolicyOf(state, table);
+    if (!policy.ok()) continue;
+    const placement::Plan plan =
+        placement::PlanTable(DisksFor(state, live, MeanOf(state, sizes, table.id()), out, up),
+                             *policy, chains, elsewhere);
+    for (size_t i = 0; i < chains.size(); ++i) {
+      const bool has_source = !std::ranges::all_of(chains[i].serving, is_out);
+      for (const DiskId disk : chains[i].wanted) {
+        if (!is_out(disk)) continue;
+        RebuildProspect& prospect = prospects[disk.value()];
+        ++(has_source && !Has(plan.rows[i], disk) ? prospect.rebuilt : prospect.left);
+      }
+    }
+  }
+  return prospects;
 }
 
 bool IsToMove(const ChainRecord& record) {

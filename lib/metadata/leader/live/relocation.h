@@ -28,6 +28,15 @@ struct RelocationPlan {
 RelocationPlan PlanRelocation(const State& state, const LiveView& live,
                               const std::set<uint32_t>& gone, const std::set<uint32_t>& present);
 
+// What becomes of the chains of a disk that is out, once it is no longer waited for.
+struct RebuildProspect {
+  uint32_t rebuilt = 0;
+  uint32_t left = 0;  // no other disk can take them, or no copy is up
+  bool is_hopeless() const { return rebuilt == 0 && left > 0; }
+};
+// By disk, if all disks that are out stay out.
+std::map<uint32_t, RebuildProspect> ForecastRebuilds(const State& state, const LiveView& live);
+
 struct RelocationTurn {
   std::set<uint32_t> chains;  // that may take a new member, leave one, or change their order, now
   std::string blocked;        // why one that should move cannot; or empty
@@ -46,6 +55,8 @@ bool IsMoving(const ChainRecord& record);
 
 // The part of a disk's free space that moves and rebuilds may use.
 uint64_t SpaceForMoves(const DiskRoom& room);
+
+uint64_t BytesOfChain(const StoredByChain& stored, uint32_t chain);
 
 // What chains hold, as disks have last reported. Of a disk whose node reports only a total, the
 // chains are assumed to be equal.
