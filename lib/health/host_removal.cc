@@ -14,6 +14,7 @@
 #include "lib/metadata/leader/live/mirror_state.h"
 #include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/chains/placing.h"
+#include "lib/metadata/state/cluster/automatic_policy.h"
 #include "lib/metadata/state/cluster/hosts.h"
 #include "lib/metadata/state/cluster/sites.h"
 
@@ -121,6 +122,7 @@ void AddDrain(const metadata::Leader& leader, const std::string& host, HostRemov
   const auto chains = metadata::ChainsOnDisks(state, disks);
   if (chains.empty()) return;
   const metadata::ChainSizes sizes(state, leader.live());
+  const uint32_t shrinks = metadata::TableAboutToLoseCopies(state.records());
   bool moves = false, is_down = false, all_wait = true;
   std::set<std::string> awaited;
   for (const metadata::ChainRecord* chain : chains) {
@@ -128,7 +130,12 @@ void AddDrain(const metadata::Leader& leader, const std::string& host, HostRemov
     const bool down = metadata::IsDown(state, leader.live(), *chain);
     std::set<std::string> absent = AwaitedDisks(state, *chain);
     all_wait = all_wait && !absent.empty();
-    moves = moves || (!down && absent.empty() && metadata::IsMoving(*chain));
+    // A chain that only drops its copy here needs no other disk, whatever blocks other tables.
+    const bool drops =
+        chain->config().named().chain() >> 16 == shrinks ||
+        (chain->arriving().empty() &&
+         std::ranges::find_first_of(chain->desired(), disks) == chain->desired().end());
+    moves = moves || (!down && absent.empty() && (drops || metadata::IsMoving(*chain)));
     awaited.merge(absent);
     is_down = is_down || down;
   }

@@ -7,6 +7,7 @@
 #include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/chains/placing.h"
 #include "lib/metadata/state/chains/table_size.h"
+#include "lib/metadata/state/cluster/automatic_policy.h"
 
 namespace storpool::metadata {
 namespace {
@@ -105,6 +106,8 @@ void Relocator::Plan(const std::set<uint32_t>& gone, const LiveMembers& live,
     }
     *change.add_desired() = std::move(desired);
   }
+  // The policy's step follows within a second, and the plan is then made again.
+  if (!plan.missing.empty()) plan.missing.erase(TableAboutToLoseCopies(state_.records()));
   for (const auto& [table, text] : plan.missing) {
     if (missing_.contains(table)) continue;
     context_.AddAlarm("metadata",

@@ -130,6 +130,13 @@ std::optional<AdvancePolicy> NextPolicyStep(const Records& r) {
   return step;
 }
 
+uint32_t TableAboutToLoseCopies(const Records& r) {
+  const std::optional<AdvancePolicy> step = NextPolicyStep(r);
+  if (!step) return 0;
+  const std::optional<Template> t = ControlledTemplate(r);
+  return t && step->replication() < t->replication() ? t->table() : 0;
+}
+
 // Sized for at least three hosts like those that are there.
 uint32_t ChainsOfDefaultTable(const Records& r, const AdvancePolicy& step) {
   const std::optional<Template> t = ControlledTemplate(r);

@@ -17,6 +17,9 @@ namespace storpool::metadata {
 std::optional<AdvancePolicy> NextPolicyStep(const Records& r);
 uint32_t ChainsOfDefaultTable(const Records& r, const AdvancePolicy& step);
 
+// The default template's table, if the next step lowers its replication; else 0.
+uint32_t TableAboutToLoseCopies(const Records& r);
+
 // After a successful update of template `id`.
 void NoteOverride(Records& r, uint32_t id, const TemplateUpdateRequest& update);
 
