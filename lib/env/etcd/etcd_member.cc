@@ -46,15 +46,20 @@ absl::Status EtcdMember::Error(const grpc::Status& status) const {
   if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
     why = "no answer in time";
   } else if (absl::StartsWith(said, "failed to connect")) {
-    why = WhyNoConnection(absl::string_view(said).substr(said.rfind(':') + 1));
+    why = WhyNoConnection(said);
   }
   return absl::Status(static_cast<absl::StatusCode>(status.error_code()),
                       absl::StrCat("etcd at ", address, ": ", why));
 }
 
-// `reason` is the end of a long line, in which gRPC repeats the address and names its own parts.
-std::string EtcdMember::WhyNoConnection(absl::string_view reason) const {
-  reason = absl::StripAsciiWhitespace(reason);
+// The reason ends a long line, in which gRPC repeats the address and names its own parts.
+std::string EtcdMember::WhyNoConnection(absl::string_view said) const {
+  const absl::string_view reason = absl::StripAsciiWhitespace(said.substr(said.rfind(':') + 1));
+  // When gRPC gives up on a host that is silent, it may report its own shutdown as a reset.
+  if (reason == "tcp handshaker shutdown" ||
+      (IsHangUp(reason) && absl::StrContains(said, "Failed to connect to remote host"))) {
+    return "no connection: its host does not answer";
+  }
   if (reason == "certificate verify failed") {
     return absl::StrCat("its certificate cannot be verified with ", authority_path);
   }

@@ -24,7 +24,7 @@ struct EtcdMember {
   absl::Status Error(const grpc::Status& status) const;
 
  private:
-  std::string WhyNoConnection(absl::string_view reason) const;
+  std::string WhyNoConnection(absl::string_view said) const;
 };
 
 // In the order of the endpoints. Fails only over files that cannot be used.

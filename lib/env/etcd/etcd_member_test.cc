@@ -32,5 +32,13 @@ TEST(EtcdMemberTest, NoCertificateIsBlamedWhereNobodyListens) {
             "etcd at 127.0.0.1:2379: no connection: Connection refused");
 }
 
+TEST(EtcdMemberTest, NoCertificateIsBlamedForAHostWithoutPower) {
+  for (const char* reason :
+       {"Failed to connect to remote host: Connection reset by peer", "tcp handshaker shutdown"}) {
+    EXPECT_EQ(SentenceFor(reason),
+              "etcd at 127.0.0.1:2379: no connection: its host does not answer");
+  }
+}
+
 }  // namespace
 }  // namespace storpool::env
