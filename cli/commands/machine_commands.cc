@@ -54,10 +54,37 @@ absl::Status AddDisksHere(Session& session, Surroundings& around) {
   return absl::OkStatus();
 }
 
+// This machine's entry; nullptr if it has none. A client's address may be loopback on any host.
+const Host* OwnHost(const HostListAnswer& hosts) {
+  for (const HostInfo& info : hosts.hosts()) {
+    const bool is_here = std::ranges::any_of(info.addresses(), [](const std::string& address) {
+      return !address.starts_with("127.") && std::ranges::count(env::AddressesHere(), address) > 0;
+    });
+    if (is_here || info.host().name() == env::NameHere()) return &info.host();
+  }
+  return nullptr;
+}
+
+void AddWitness(const HostListAnswer& hosts, Surroundings& around) {
+  for (const HostInfo& info : hosts.hosts()) {
+    // An idle witness does not listen.
+    if (!info.host().witness() || info.metadata() != HostInfo::METADATA_FOLLOWER) continue;
+    const std::string& address = info.host().enrollment().address();
+    around.daemons.push_back({.name = "witness " + info.host().name(),
+                              .address = address,
+                              .is_here = IsHere(address),
+                              .path = ProbePath(address),
+                              .is_witness_link = true});
+  }
+}
+
 // Clients are not called: their addresses are for their own guests.
 absl::Status AddCluster(Session& session, Surroundings& around) {
   const absl::StatusOr<ServiceListAnswer> services = session.admin.Call(ServiceListRequest());
   if (!services.ok()) return services.status();
+  // A project's token may not list them.
+  const HostListAnswer hosts = session.admin.Call(HostListRequest()).value_or(HostListAnswer());
+  const Host* own = OwnHost(hosts);
   for (const Service& service : services->services()) {
     if (!service.up()) continue;
     const bool is_node = service.kind() == "server";
@@ -73,7 +100,13 @@ absl::Status AddCluster(Session& session, Surroundings& around) {
     if (session.world.err_is_terminal)
       session.world.err << "trying " << daemon.name << "\r" << std::flush;
     daemon.path = ProbePath(daemon.address);
+    if (own == nullptr) continue;
+    daemon.is_witness_link = own->witness();
+    daemon.is_in_other_site = std::ranges::any_of(hosts.hosts(), [&](const HostInfo& info) {
+      return info.host().name() == service.host() && info.host().site() != own->site();
+    });
   }
+  AddWitness(hosts, around);
   const absl::StatusOr<StatusAnswer> status = session.admin.Call(StatusRequest());
   if (!status.ok()) return status.status();
   for (const Finding& finding : status->findings()) {

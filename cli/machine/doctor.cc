@@ -9,6 +9,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "lib/base/size.h"
@@ -23,6 +24,9 @@ constexpr int64_t kClockSecondsMax = 2;  // daemons say whole seconds
 constexpr uint64_t kWakeMicrosMax = 20;
 constexpr uint32_t kFarMicros = 500;
 constexpr uint32_t kFarTimes = 4;
+// The limits of docs/operations/sites.md.
+constexpr uint32_t kRoundTripMsMax = 5;
+constexpr uint32_t kWitnessRoundTripMsMax = 50;
 constexpr uint64_t kPacketsMin = 100'000;  // fewer say nothing
 constexpr uint64_t kErrorParts = 1000;
 constexpr uint64_t kLopsidedPercent = 80;
@@ -80,8 +84,19 @@ void ExaminePath(const Surroundings::Daemon& daemon, const PathProbe& path, uint
                                 " are dropped while small ones arrive: large writes will hang"),
                    "raise the MTU of the switch, or lower that of all machines"});
   }
-  if (!daemon.is_here && path.round_trip_us > kFarMicros &&
-      path.round_trip_us / kFarTimes > nearest_us) {
+  if (daemon.is_here) return;
+  const uint32_t limit_ms = daemon.is_witness_link ? kWitnessRoundTripMsMax : kRoundTripMsMax;
+  if (path.round_trip_us > limit_ms * 1000) {
+    out.push_back({"network",
+                   absl::StrFormat("a round trip to %s takes %.1f ms, above the limit of %d ms: %s",
+                                   who, path.round_trip_us / 1000.0, limit_ms,
+                                   daemon.is_witness_link ? "metadata elections may fail"
+                                                          : "every write waits for it"),
+                   daemon.is_witness_link
+                       ? "check the route and its load, or use a nearer witness"
+                       : "check the route and its load; for a distant site, use backups instead"});
+  } else if (!daemon.is_in_other_site && !daemon.is_witness_link &&
+             path.round_trip_us > kFarMicros && path.round_trip_us / kFarTimes > nearest_us) {
     out.push_back({"network",
                    absl::StrCat("a round trip to ", who, " takes ", path.round_trip_us,
                                 " us, to the nearest other ", nearest_us, " us"),

@@ -33,6 +33,8 @@ struct Surroundings {
     bool has_fixed_port = false;
     int64_t clock_ahead_seconds = 0;               // of metadata's
     std::optional<PathProbe> path = std::nullopt;  // none: it was not tried
+    bool is_in_other_site = false;
+    bool is_witness_link = false;  // it is the witness, or this machine is
   };
   struct Drive {
     uint32_t disk = 0;
