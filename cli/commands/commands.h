@@ -75,8 +75,9 @@ std::function<void(const std::string&)> WarningsTo(World& world);
 // Adds the token, and the command by which a host uses it. `more`: the words after the token.
 void AddJoinCommand(const JoinTokenCreateAnswer& answer, const std::string& purpose,
                     const std::string& more, Output& output);
-inline constexpr char kFullAccessWarning[] =
-    "The token gives full access to the cluster: keep it secret.\n";
+// The same for a token of full members, with each kind of host. `more`: the words after the disks.
+void AddMemberJoinCommands(const JoinTokenCreateAnswer& answer, const std::string& more,
+                           Output& output);
 // Of a command without a server: no generation.
 Output LocalOutput(json::Json data, std::string text);
 

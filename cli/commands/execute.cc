@@ -101,6 +101,10 @@ int Help(const Options& options, const std::vector<Command>& commands,
     world.out << Overview(commands) << TopicIndex();
     return kOk;
   }
+  if (words.size() == 1 && words[0].text == "site") {
+    world.out << SiteHelp(commands);
+    return kOk;
+  }
   const std::optional<Topic> topic = FindTopic(words);
   const std::string text = topic ? TopicHelp(*topic, commands) : HelpFor(commands, words);
   if (text.empty()) {

@@ -105,6 +105,11 @@ absl::StatusOr<Output> ListSites(Session& session, const Arguments&) {
                   SpaceCell(site, site.usable_bytes()), SpaceCell(site, site.stored_bytes())});
   }
   output.table = std::move(table);
+  if (output.data.empty() && status.has_capacity()) {
+    output.text =
+        "No host has a site. Set one with 'host NAME site SITE', or add a witness to two hosts; "
+        "see 'help sites'.\n";
+  }
   return output;
 }
 
@@ -259,6 +264,7 @@ std::vector<Command> HostCommands() {
        .run = SetSite},
       {.pattern = "site list",
        .summary = "List the sites with their hosts and space",
+       .details = "Two hosts with a witness are a site each.",
        .terms = {{"down", "Metadata hears none of its hosts."},
                  {"cut off", "It does not reach another site, and serves no volume meanwhile."},
                  {"metadata", "How many metadata daemons it has."},

@@ -32,8 +32,7 @@ absl::StatusOr<Output> IssueJoinToken(Session& session, const Arguments& argumen
     AddJoinCommand(answer, "add a restricted host", "", output);
     output.text += "The token admits any number of such hosts: keep it secret.\n";
   } else {
-    AddJoinCommand(answer, "add a host", " disks DISK...", output);
-    output.text += kFullAccessWarning;
+    AddMemberJoinCommands(answer, "", output);
   }
   return output;
 }
@@ -74,6 +73,16 @@ void AddJoinCommand(const JoinTokenCreateAnswer& answer, const std::string& purp
       absl::FormatTime("%Y-%m-%d %H:%M UTC", absl::FromUnixSeconds(answer.expires_seconds()),
                        absl::UTCTimeZone()),
       ":\n  storpoolctl cluster join ", answer.token(), more, "\n");
+}
+
+void AddMemberJoinCommands(const JoinTokenCreateAnswer& answer, const std::string& more,
+                           Output& output) {
+  AddJoinCommand(answer, "add a host", " disks DISK..." + more, output);
+  absl::StrAppend(&output.text,
+                  "Omit the disks on a host that only uses volumes. With sites, add 'site NAME'.\n",
+                  "Two hosts, or two sites, need a witness for failover. On a third host, run:\n",
+                  "  storpoolctl cluster join ", answer.token(), " witness\n",
+                  "The token gives full access to the cluster: keep it secret.\n");
 }
 
 std::vector<Command> JoinTokenCommands() {

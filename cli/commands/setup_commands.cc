@@ -17,6 +17,7 @@
 #include "lib/base/check.h"
 #include "lib/base/reasons.h"
 #include "lib/embed/disks/disk_key.h"
+#include "lib/host/activation.h"
 #include "lib/host/admission.h"
 #include "lib/host/leave.h"
 #include "lib/host/renumber.h"
@@ -100,6 +101,11 @@ absl::Status DescribeNewHost(const host::HostLayout& layout, const host::HostCon
       std::ranges::count(all, config.address, &MetadataStatusAnswer::Daemon::address) == 0) {
     output.text += "The witness is idle: those hosts already fail independently.\n";
   }
+  if (!config.disks.empty()) {
+    SP_ASSIGN_OR_RETURN(const DiskListAnswer disks, admin->Ask(DiskListRequest()));
+    SP_ASSIGN_OR_RETURN(const HostListAnswer hosts, admin->Ask(HostListRequest()));
+    output.text += host::DescribeDefaultGroup(disks, hosts, config.id);
+  }
   SP_RETURN_IF_ERROR(AddKeysToSave(*admin, config, output));
   if (!layout.user) {
     absl::StrAppend(&output.text, "To administer it:\n  export STORPOOL_CONFIG='", layout.settings,
@@ -109,6 +115,11 @@ absl::Status DescribeNewHost(const host::HostLayout& layout, const host::HostCon
     if (info.template_().name() != "default") continue;
     const uint32_t copies = info.template_().replication();
     output.data["replication"] = copies;
+    if (config.witness) {
+      absl::StrAppend(&output.text, "It only votes. Create and attach volumes on the other hosts; ",
+                      "they get ", copies, copies == 1 ? " copy.\n" : " copies.\n");
+      continue;
+    }
     absl::StrAppend(&output.text, "To use a volume with ", copies,
                     copies == 1 ? " copy" : " copies",
                     " on this host:\n  storpoolctl volume NAME create size SIZE\n",
@@ -120,11 +131,8 @@ absl::Status DescribeNewHost(const host::HostLayout& layout, const host::HostCon
   const bool has_source =
       config.disk_key.starts_with("command:") || config.disk_key.starts_with("credential:");
   if (!token.ok()) return token.status();
-  AddJoinCommand(
-      *token, "add a host",
-      " disks DISK..." + (has_source ? " diskKey " + remedy::ShellWord(config.disk_key) : ""),
-      output);
-  output.text += kFullAccessWarning;
+  AddMemberJoinCommands(*token, has_source ? " diskKey " + remedy::ShellWord(config.disk_key) : "",
+                        output);
   return absl::OkStatus();
 }
 

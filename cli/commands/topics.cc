@@ -151,6 +151,17 @@ std::string TopicHelp(const Topic& topic, const std::vector<Command>& commands) 
   return Indented(std::string(topic.introduction), 0) + "\n" + SummaryLines(related);
 }
 
+std::string SiteHelp(const std::vector<Command>& commands) {
+  const Topic own = FindTopic(SplitWords({"sites"})).value_or(Topic());
+  const Topic second = {
+      {},
+      "These commands concern something else: a second, separate cluster that follows the backups "
+      "of this one. See docs/operations/second-site.md.",
+      {"site failOver LOCATION VOLUME...", "site failOverAll LOCATION",
+       "site sendBack LOCATION VOLUME...", "site failBack LOCATION VOLUME..."}};
+  return TopicHelp(own, commands) + "\n" + TopicHelp(second, commands);
+}
+
 std::string TopicIndex() {
   std::vector<std::string> names;
   for (const Topic& topic : AllTopics()) names.emplace_back(topic.terms.front());

@@ -25,6 +25,9 @@ std::optional<Topic> FindTopic(const std::vector<Word>& words);
 
 std::string TopicHelp(const Topic& topic, const std::vector<Command>& commands);
 
+// Two features share the word "site": sites of one cluster, and a second cluster with backups.
+std::string SiteHelp(const std::vector<Command>& commands);
+
 // The names of all topics, as the last paragraph of `help`.
 std::string TopicIndex();
 

@@ -46,6 +46,16 @@ absl::StatusOr<JoinSupport::Credentials> CredentialsForJoin(JoinSupport* support
                                      model::kHostsLevel, "; see 'storpoolctl help upgrade'"));
 }
 
+// The member of a daemon that has just joined is not known to vote for some seconds.
+bool WillRetireOne(const metadata::Leader& leader, MetadataStatusAnswer status) {
+  if (!std::ranges::all_of(status.daemons(), &MetadataStatusAnswer::Daemon::runs)) return false;
+  for (MetadataStatusAnswer::EtcdMember& member : *status.mutable_etcd()) {
+    member.set_answers(true);
+    member.set_lacks_majority(false);
+  }
+  return !health::HostToRetire({leader, status}).empty();
+}
+
 }  // namespace
 
 void Admin::Call(const JoinTokenCreateRequest& request, Done<JoinTokenCreateAnswer> done) {
@@ -191,7 +201,8 @@ void Admin::Call(const StandbyStatusRequest& request, Done<StandbyStatusAnswer> 
   const std::string retiring =
       is_joining || !candidates.empty() ? "" : health::HostToRetire({leader_, status});
   answer.set_retires(!retiring.empty() && request.host() == retiring);
-  answer.set_growing(is_joining || !candidates.empty() || !retiring.empty());
+  answer.set_growing(is_joining || !candidates.empty() || !retiring.empty() ||
+                     WillRetireOne(leader_, status));
   answer.set_invited(!is_joining && request.host() == invited_host_ &&
                      candidates.contains(invited_host_));
   done(std::move(answer));

@@ -90,7 +90,8 @@ class Appliance {
   virtual void Limit(embed::KnownDisks& known) const = 0;
   virtual absl::Status Serve(const embed::AssignedDisk& disk) = 0;
   // Where own disks go that are in no placement group.
-  virtual std::map<std::string, std::vector<uint32_t>> Groups(const DiskListAnswer& list) const = 0;
+  virtual std::map<std::string, std::vector<uint32_t>> Groups(
+      const DiskListAnswer& list, const HostListAnswer& hosts) const = 0;
 
   void Fail(const absl::Status& why);
   void Log(env::LogLevel level, const std::string& text) const;

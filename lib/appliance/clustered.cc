@@ -183,8 +183,9 @@ class Clustered final : public Appliance, private host::HostDaemons {
     return admin_->Ask(request, kAddMs).status();
   }
 
-  std::map<std::string, std::vector<uint32_t>> Groups(const DiskListAnswer& list) const override {
-    return host::GroupsForNode(list, config_.id);
+  std::map<std::string, std::vector<uint32_t>> Groups(const DiskListAnswer& list,
+                                                      const HostListAnswer& hosts) const override {
+    return host::GroupsForNode(list, hosts, config_.id);
   }
 
   const host::HostLayout layout_;

@@ -175,7 +175,8 @@ absl::Status Appliance::PlaceNewDisks() {
   for (const DiskInfo& info : list.disks()) {
     if (!info.placement_groups().empty()) placed.insert(info.disk().id());
   }
-  return host::PlaceInGroups(*admin_, Groups(list),
+  SP_ASSIGN_OR_RETURN(const HostListAnswer hosts, admin_->Ask(HostListRequest()));
+  return host::PlaceInGroups(*admin_, Groups(list, hosts),
                              [&](uint32_t disk) { return placed.contains(disk); });
 }
 

@@ -268,7 +268,8 @@ class Standalone final : public Appliance {
     });
   }
 
-  std::map<std::string, std::vector<uint32_t>> Groups(const DiskListAnswer& list) const override {
+  std::map<std::string, std::vector<uint32_t>> Groups(const DiskListAnswer& list,
+                                                      const HostListAnswer&) const override {
     std::vector<uint32_t> all;
     for (const DiskInfo& info : list.disks()) all.push_back(info.disk().id());
     return {{"default", all}};

@@ -12,9 +12,12 @@ namespace storpool::health {
 void AddSites(const HostsView& view, const Hosts& hosts, Capacity& capacity) {
   const metadata::State& state = view.leader.state();
   std::map<std::string, SiteInfo> infos;
+  const metadata::Sites in_effect(state.records());
   for (const auto& [name, host] : hosts) {
-    if (host.host().site().empty()) continue;
-    SiteInfo& info = infos[host.host().site()];
+    const bool is_of_pair = !in_effect.are_named() && !in_effect.OfHost(name).empty();
+    const std::string& site = is_of_pair ? name : host.host().site();
+    if (site.empty()) continue;
+    SiteInfo& info = infos[site];
     // A metadata daemon counts as running for a while after it is lost.
     const bool is_down = host.nodes().empty()
                              ? host.status() == HostInfo::DOWN

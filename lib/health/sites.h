@@ -6,7 +6,8 @@
 
 namespace storpool::health {
 
-// sites.cc. Lists every site that a host names, also before sites take effect.
+// sites.cc. Lists every site that a host names, also before sites take effect. Two hosts with
+// a witness are a site each.
 void AddSites(const HostsView& view, const Hosts& hosts, Capacity& capacity);
 
 // findings_of_sites.cc. `capacity` has its sites.

@@ -17,30 +17,75 @@ constexpr int64_t kActivationStepMs = 120'000;
 constexpr int64_t kActivationCallMs = 5000;
 constexpr std::chrono::milliseconds kActivationPoll{250};
 
+bool IsFlash(const Disk& disk) { return disk.device_class() != "hdd"; }
+
+bool IsInDefaultGroup(const DiskInfo& info) {
+  return std::ranges::count(info.placement_groups(), kDefaultGroup) != 0;
+}
+
+std::string SiteOfNode(const HostListAnswer& hosts, uint32_t node) {
+  for (const HostInfo& info : hosts.hosts()) {
+    if (std::ranges::count(info.nodes(), node) != 0) return info.host().site();
+  }
+  return "";
+}
+
+// Whether the node has a site that the default group would lack, if it kept to one kind of disk.
+bool IsSiteNeeded(const DiskListAnswer& list, const HostListAnswer& hosts, uint32_t node,
+                  bool flash) {
+  std::set<std::string> sites;
+  for (const DiskInfo& info : list.disks()) {
+    if (IsInDefaultGroup(info) && IsFlash(info.disk()) == flash)
+      sites.insert(SiteOfNode(hosts, info.disk().node()));
+  }
+  const std::string own = SiteOfNode(hosts, node);
+  return !own.empty() && !sites.contains(own) && sites.size() < kReplicationMax;
+}
+
 }  // namespace
 
-DisksByGroup GroupsForNode(const DiskListAnswer& list, uint32_t node) {
+DisksByGroup GroupsForNode(const DiskListAnswer& list, const HostListAnswer& hosts, uint32_t node) {
   DisksByGroup groups;
   std::vector<uint32_t> flash, hard;
   std::set<uint32_t> other_nodes;
   bool others_use_flash = false;
   for (const DiskInfo& info : list.disks()) {
     const Disk& disk = info.disk();
-    const bool is_flash = disk.device_class() != "hdd";
     if (disk.node() == node && disk.state() == Disk::UP) {
       if (!disk.device_class().empty()) groups[disk.device_class()].push_back(disk.id());
-      (is_flash ? flash : hard).push_back(disk.id());
-    } else if (std::count(info.placement_groups().begin(), info.placement_groups().end(),
-                          kDefaultGroup) != 0) {
+      (IsFlash(disk) ? flash : hard).push_back(disk.id());
+    } else if (IsInDefaultGroup(info)) {
       other_nodes.insert(disk.node());
-      others_use_flash = others_use_flash || is_flash;
+      others_use_flash = others_use_flash || IsFlash(disk);
     }
   }
   const bool wants_flash = others_use_flash || other_nodes.empty();
   std::vector<uint32_t> chosen = wants_flash ? flash : hard;
-  if (chosen.empty() && other_nodes.size() < kReplicationMax) chosen = wants_flash ? hard : flash;
+  if (chosen.empty() &&
+      (other_nodes.size() < kReplicationMax || IsSiteNeeded(list, hosts, node, wants_flash))) {
+    chosen = wants_flash ? hard : flash;
+  }
   if (!chosen.empty()) groups[kDefaultGroup] = chosen;
   return groups;
+}
+
+std::string DescribeDefaultGroup(const DiskListAnswer& list, const HostListAnswer& hosts,
+                                 uint32_t node) {
+  std::set<bool> own, others;  // whether disks of the group are flash
+  for (const DiskInfo& info : list.disks()) {
+    if (IsInDefaultGroup(info))
+      (info.disk().node() == node ? own : others).insert(IsFlash(info.disk()));
+  }
+  if (others.empty()) return "";
+  if (own.empty()) return "Its disks are not in placement group default, which has another kind.\n";
+  const bool flash = *own.begin();
+  if (flash ? others.contains(true) : !others.contains(true)) return "";
+  const std::string site = SiteOfNode(hosts, node);
+  return absl::StrCat(
+      "Its ", flash ? "flash" : "hard", " disks are in placement group default beside ",
+      flash ? "hard" : "flash", " disks, so that ",
+      IsSiteNeeded(list, hosts, node, !flash) ? "site " + site : "this host", " holds a copy.\n",
+      "Writes to the default template wait for the hard disks, and so do some reads.\n");
 }
 
 absl::Status PlaceInGroups(rpc::AdminClient& admin, DisksByGroup groups,
@@ -124,7 +169,10 @@ absl::Status Activation::PlaceDisks() {
     return std::ranges::count_if(answer.disks(), serves_here) >= std::ssize(config_.disks);
   });
   if (!list.ok()) return list.status();
-  SP_RETURN_IF_ERROR(PlaceInGroups(*admin_, GroupsForNode(*list, config_.id)));
+  const auto hosts =
+      Await<HostListRequest>("the hosts", [](const HostListAnswer&) { return true; });
+  if (!hosts.ok()) return hosts.status();
+  SP_RETURN_IF_ERROR(PlaceInGroups(*admin_, GroupsForNode(*list, *hosts, config_.id)));
   const auto is_settled = [](const StandbyStatusAnswer& answer) { return !answer.placing(); };
   return Await<StandbyStatusRequest>("the default template", is_settled).status();
 }

@@ -18,8 +18,12 @@ namespace storpool::host {
 using DisksByGroup = std::map<std::string, std::vector<uint32_t>>;
 
 // The groups for the disks of `node`: that of their class, and "default". To keep reads evenly
-// fast, "default" holds either flash or hard disks, unless it needs this node to span three.
-DisksByGroup GroupsForNode(const DiskListAnswer& list, uint32_t node);
+// fast, "default" holds either flash or hard disks, unless it needs this node to span three hosts,
+// or this node's site to span up to three sites.
+DisksByGroup GroupsForNode(const DiskListAnswer& list, const HostListAnswer& hosts, uint32_t node);
+// A line if the node's disks are of another kind than the rest of "default", or not in it; or "".
+std::string DescribeDefaultGroup(const DiskListAnswer& list, const HostListAnswer& hosts,
+                                 uint32_t node);
 // Adds the disks to their groups, except those for which `is_left_out`, if given, is true.
 absl::Status PlaceInGroups(rpc::AdminClient& admin, DisksByGroup groups,
                            const std::function<bool(uint32_t disk)>& is_left_out = nullptr);

@@ -95,7 +95,8 @@ absl::Status PlaceHostDisks(const HostLayout& layout, const HostConfig& config,
     if (info == nullptr) return absl::UnavailableError("waiting for the node to open " + path);
     ids.insert(info->disk().id());
   }
-  return PlaceInGroups(*admin, GroupsForNode(list, config.id),
+  SP_ASSIGN_OR_RETURN(const HostListAnswer hosts, admin->Ask(HostListRequest()));
+  return PlaceInGroups(*admin, GroupsForNode(list, hosts, config.id),
                        [&ids](uint32_t id) { return !ids.contains(id); });
 }
 

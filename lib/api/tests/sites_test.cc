@@ -192,6 +192,7 @@ TEST_F(ClusterSitesTest, MetadataSpreadsOverTwoSitesAndTheWitness) {
   EXPECT_FALSE(Retires("b"));
   quorum_.status.mutable_etcd(3)->set_answers(false);
   EXPECT_FALSE(Retires("c"));
+  EXPECT_TRUE(Call<StandbyStatusAnswer>(StandbyStatusRequest())->growing()) << "a join must wait";
   quorum_.status.mutable_etcd(3)->set_answers(true);
   EXPECT_TRUE(Retires("c"));
   const auto retire = [this](int index) {
