@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/api/admin.h"
 #include "lib/api/roles.h"
-#include "lib/health/volume_health.h"
+#include "lib/health/project_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/access/metadata_budget.h"
 #include "lib/metadata/state/access/metadata_use.h"
@@ -101,24 +101,18 @@ StatusAnswer Admin::StatusOfProject(const std::string& project) const {
   answer.set_cluster_name(state().cluster().name());
   answer.set_cluster(state().cluster().uuid());
   answer.set_generation(generation());
-  health::VolumeHealths healths(state(), live(), clock_.Now());
-  uint32_t not_up = 0;
   for (const auto& [id, volume] : state().volumes()) {
     if (volume.project() != project || volume.deleted()) continue;
     answer.set_snapshots(answer.snapshots() + (volume.snapshot() ? 1 : 0));
     answer.set_volumes(answer.volumes() + (volume.snapshot() ? 0 : 1));
-    not_up += healths.Of(volume).all.Word() == "up" ? 0 : 1;
   }
   for (const auto& [id, client] : state().clients()) {
     if (!metadata::OwnsClient(state(), project, client.id())) continue;
     answer.set_clients(answer.clients() + 1);
     answer.set_clients_up(answer.clients_up() + (live().client(client.id()).up ? 1 : 0));
   }
-  answer.set_healthy(not_up == 0);
-  if (not_up != 0) {
-    answer.add_reasons(
-        absl::StrCat(not_up, " volumes and snapshots are not up; see 'volume status'"));
-  }
+  health::AddHealthOfProject(leader_, project, clock_.Now(), answer);
+  answer.set_healthy(answer.reasons().empty());
   answer.set_summary(absl::StrCat("project ", project, " of cluster ", answer.cluster_name(),
                                   answer.healthy() ? " healthy: " : " not healthy: ",
                                   answer.clients_up(), "/", answer.clients(), " clients up, ",

@@ -1,0 +1,148 @@
+#include "lib/health/project_health.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "absl/strings/str_cat.h"
+#include "lib/health/capacity.h"
+#include "lib/health/volume_health.h"
+#include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/chains/maintenance.h"
+#include "lib/metadata/state/volumes/lines.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
+#include "lib/model/client_ids.h"
+
+namespace storpool::health {
+namespace {
+
+// As for the findings requests-stalled and client-silent.
+constexpr uint64_t kProjectStallMs = 10'000;
+
+// The names of volumes and snapshots, by their trouble.
+struct ProjectTroubles {
+  std::set<std::string> lost_writes, down, full, too_few_copies, stalled, silent;
+  uint32_t not_up = 0;
+};
+
+struct TableForWrites {
+  bool is_full = false;
+  uint32_t least_copies = UINT32_MAX;  // of the chains that are not down
+};
+
+TableForWrites ExamineForWrites(const metadata::Leader& leader, const Table& table) {
+  const metadata::State& state = leader.state();
+  TableForWrites result;
+  for (const uint32_t disk : state.DisksOfTable(table.id())) {
+    const DiskRoom* room = SpaceOfDisk(disk, state, leader.live());
+    result.is_full = result.is_full || (room != nullptr && metadata::IsFull(*room));
+  }
+  for (const uint32_t chain : state.ChainsOfTable(table.id())) {
+    const ChainHealth one =
+        HealthOf(chain, *state.FindChain(chain), table.replication(), state, leader.live());
+    if (!one.down && one.copies > 0)
+      result.least_copies = std::min(result.least_copies, one.copies);
+  }
+  return result;
+}
+
+void FindTroubledVolumes(const metadata::Leader& leader, const std::string& project, Instant now,
+                         ProjectTroubles& troubles) {
+  const metadata::State& state = leader.state();
+  VolumeHealths healths(state, leader.live(), now);
+  std::map<uint32_t, TableForWrites> tables;
+  for (const auto& [id, volume] : state.volumes()) {
+    if (volume.project() != project || volume.deleted()) continue;
+    const TableHealth health = healths.Of(volume).all;
+    troubles.not_up += health.Word() == "up" ? 0 : 1;
+    if (volume.has_trash()) continue;
+    if (health.down > 0) troubles.down.insert(metadata::NameOf(volume));
+    const Line* line = state.FindLine(volume.lineage());
+    if (volume.snapshot() || line == nullptr) continue;
+    const auto [table, is_new] = tables.try_emplace(line->table());
+    if (is_new) table->second = ExamineForWrites(leader, *state.FindTable(line->table()));
+    if (table->second.is_full) troubles.full.insert(metadata::NameOf(volume));
+    if (table->second.least_copies < metadata::MinCopiesOf(state, volume))
+      troubles.too_few_copies.insert(metadata::NameOf(volume));
+  }
+}
+
+// A client reports only its oldest request, which may be another project's. What that request
+// waits for in a chain then also holds up the client's other volumes there.
+bool SharesWait(const metadata::State& state, const Volume& volume, const OpenRequest& request) {
+  if (request.volume() == volume.id()) return true;
+  const OpenRequest::Wait wait = request.waits_for();
+  return (wait == OpenRequest::RESPONSE || wait == OpenRequest::CONNECTION ||
+          wait == OpenRequest::FAILOVER) &&
+         std::ranges::count(metadata::TablesRead(state, volume), request.chain() >> 16) > 0;
+}
+
+void FindTroubledRequests(const metadata::Leader& leader, const std::string& project, Instant now,
+                          ProjectTroubles& troubles) {
+  const metadata::State& state = leader.state();
+  for (const auto& [client, id] : state.attachments_by_client()) {
+    const Volume* volume = state.FindVolume(id);
+    const auto client_id = static_cast<uint32_t>(client);
+    if (volume == nullptr || volume->project() != project || !leader.live().client(client_id).up)
+      continue;
+    const metadata::RequestReport report = leader.live().requests(client_id);
+    const auto silent_ms = static_cast<uint64_t>((now - report.at).millis());
+    if (silent_ms >= kProjectStallMs) {
+      if (!model::IsLeasedClientId(client_id)) troubles.silent.insert(metadata::NameOf(*volume));
+    } else if (report.oldest.age_ms() + silent_ms >= kProjectStallMs &&
+               SharesWait(state, *volume, report.oldest)) {
+      troubles.stalled.insert(metadata::NameOf(*volume));
+    }
+  }
+  for (const auto& [id, record] : state.disks()) {
+    const DiskRoom* room = SpaceOfDisk(record.disk().id(), state, leader.live());
+    if (room == nullptr) continue;
+    for (const RefusedSession& session : room->refused_sessions()) {
+      const Volume* volume = state.FindVolume(session.volume());
+      if (volume != nullptr && volume->project() == project)
+        troubles.lost_writes.insert(metadata::NameOf(*volume));
+    }
+  }
+}
+
+void AddQuotaWarnings(const metadata::State& state, const Project& project, StatusAnswer& answer) {
+  const ProjectAmounts used = state.records().UseOf(project.name()).all;
+  const auto warn = [&answer](uint64_t use, uint64_t quota, const char* name, const char* effect) {
+    if (quota != 0 && use >= quota)
+      answer.add_warnings(absl::StrCat("the project's ", name, " is used up: ", effect));
+  };
+  const ProjectAmounts& quota = project.quota();
+  warn(used.volume_bytes(), quota.volume_bytes(), "quota", "no volume can be created or grown");
+  warn(used.snapshot_bytes(), quota.snapshot_bytes(), "snapshotQuota", "no snapshot can be taken");
+  warn(used.objects(), quota.objects(), "objectQuota", "no volume or snapshot can be created");
+}
+
+}  // namespace
+
+void AddHealthOfProject(const metadata::Leader& leader, const std::string& project, Instant now,
+                        StatusAnswer& answer) {
+  ProjectTroubles troubles;
+  FindTroubledVolumes(leader, project, now, troubles);
+  FindTroubledRequests(leader, project, now, troubles);
+  const auto add = [&answer](const char* before, const std::set<std::string>& names,
+                             const char* after) {
+    if (names.empty()) return;
+    answer.add_reasons(absl::StrCat(
+        before, *names.begin(),
+        names.size() > 1 ? absl::StrCat(" and ", names.size() - 1, " more") : "", after));
+  };
+  add("requests to ", troubles.lost_writes, " fail: acknowledged writes were lost");
+  add("requests to ", troubles.down, " wait: some data has no copy that is up");
+  add("writes to ", troubles.full, " fail where they need new space: the storage is full");
+  add("writes to ", troubles.too_few_copies, " wait: fewer copies are up than minCopies");
+  add("requests to ", troubles.stalled, " are stalled: a request has waited for over 10 s");
+  add("requests to ", troubles.silent, " may be stalled: the client is silent");
+  if (troubles.not_up != 0) {
+    answer.add_reasons(
+        absl::StrCat(troubles.not_up, " volumes and snapshots are not up; see 'volume status'"));
+  }
+  if (const Project* own = metadata::FindProject(leader.state(), project))
+    AddQuotaWarnings(leader.state(), *own, answer);
+}
+
+}  // namespace storpool::health
