@@ -26,14 +26,7 @@ const char* Name(LogLevel level) {
   return "?";
 }
 
-}  // namespace
-
-std::unique_ptr<FileLog> FileLog::ToStderr(LogLevel lowest) {
-  return std::unique_ptr<FileLog>(new FileLog(lowest));
-}
-
-void FileLog::Log(LogLevel level, std::string_view component, std::string_view text) {
-  if (!Enabled(level)) return;
+void WriteLogLine(LogLevel level, std::string_view component, std::string_view text) {
   timespec now;
   clock_gettime(CLOCK_REALTIME, &now);
   tm date;
@@ -48,6 +41,22 @@ void FileLog::Log(LogLevel level, std::string_view component, std::string_view t
   line.push_back('\n');
   // A log that cannot be written must not stop the service.
   [[maybe_unused]] const ssize_t written = write(STDERR_FILENO, line.data(), line.size());
+}
+
+}  // namespace
+
+FileLog::FileLog(LogLevel lowest) : lowest_(lowest), limit_(WriteLogLine) {}
+
+std::unique_ptr<FileLog> FileLog::ToStderr(LogLevel lowest) {
+  return std::unique_ptr<FileLog>(new FileLog(lowest));
+}
+
+void FileLog::Log(LogLevel level, std::string_view component, std::string_view text) {
+  if (!Enabled(level)) return;
+  timespec now;
+  clock_gettime(CLOCK_MONOTONIC, &now);
+  const std::lock_guard lock(mutex_);
+  limit_.Log(level, component, text, Instant() + Duration::Seconds(now.tv_sec));
 }
 
 }  // namespace storpool::env
