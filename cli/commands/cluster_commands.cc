@@ -30,7 +30,7 @@ std::string AlarmLines(const StatusAnswer& answer, int64_t now_seconds) {
   std::string text;
   for (size_t i = left_out; i < recent.size(); ++i) {
     absl::StrAppend(&text, "  alarm: ", FormatMoment(recent[i]->at_seconds()), " ",
-                    recent[i]->from(), ": ", recent[i]->text(), "\n");
+                    recent[i]->from(), ": ", TextOf(*recent[i]), "\n");
   }
   if (left_out > 0) {
     absl::StrAppend(&text, "  and ", left_out, " earlier; status -j shows all\n");

@@ -64,6 +64,8 @@ Output ChangeOutput(const ChangeAnswer& answer);
 absl::StatusOr<Output> ChangeOutput(const absl::StatusOr<ChangeAnswer>& answer);
 // Of the last day, and not acknowledged.
 bool IsCurrent(const RaisedAlarm& alarm, int64_t now_seconds);
+// With its count, if it was repeated.
+std::string TextOf(const RaisedAlarm& alarm);
 // "ID" of "disk ID forget".
 Parameter DiskIdParameter();
 // "key SOURCE" of the commands for encrypted disks, and its value or the node's setting.

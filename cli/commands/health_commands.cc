@@ -134,7 +134,7 @@ absl::StatusOr<Output> ListAlarms(Session& session, const Arguments&) {
   for (const RaisedAlarm& alarm : status->alarms()) {
     data.push_back(json::JsonOf(alarm));
     table.AddRow({absl::StrCat(alarm.number()), FormatMoment(alarm.at_seconds()), alarm.from(),
-                  alarm.acknowledged() ? "yes" : "no", alarm.text()});
+                  alarm.acknowledged() ? "yes" : "no", TextOf(alarm)});
   }
   return Output{.data = data, .generation = status->generation(), .table = table};
 }
@@ -241,7 +241,14 @@ absl::StatusOr<Output> ShowGovernor(Session& session, const Arguments&) {
 }  // namespace
 
 bool IsCurrent(const RaisedAlarm& alarm, int64_t now_seconds) {
-  return !alarm.acknowledged() && alarm.at_seconds() > now_seconds - kAlarmSeconds;
+  return !alarm.acknowledged() &&
+         std::max(alarm.at_seconds(), alarm.last_at_seconds()) > now_seconds - kAlarmSeconds;
+}
+
+std::string TextOf(const RaisedAlarm& alarm) {
+  if (alarm.repeats() == 0) return alarm.text();
+  return absl::StrCat(alarm.text(), " (", alarm.repeats() + 1, " times, last at ",
+                      FormatMoment(alarm.last_at_seconds()), ")");
 }
 
 std::vector<Command> HealthCommands() {

@@ -72,5 +72,5 @@ groups:
         expr: increase(storpool_disk_damage_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "A scrub has found damage on disk {{ $labels.disk }}"
+          summary: "Damage was found on disk {{ $labels.disk }}"
           description: If errors recur, replace the drive.

@@ -101,9 +101,8 @@ void Admin::AddServices(const ChangesRequest& request, uint64_t from, ChangesAns
 
 void Admin::AddAlarms(const ChangesRequest& request, uint64_t after, ChangesAnswer& answer) const {
   if (!Wants(request, ChangesRequest::ALARMS)) return;
-  uint64_t number = live().alarms_raised() - live().alarms().size();
   for (const RaisedAlarm& alarm : live().alarms()) {
-    if (++number > after) *answer.add_changes()->mutable_alarm() = alarm;
+    if (live().last_raised(alarm) > after) *answer.add_changes()->mutable_alarm() = alarm;
   }
 }
 

@@ -98,6 +98,7 @@ struct StoreUsage {
   // they are healed or written over.
   uint64_t unreadable_bytes = 0;
   uint64_t damage_found = 0;        // rises whenever cleaning comes upon damage
+  uint64_t damage_met = 0;          // blocks and pages that no scrub found first, in this life
   uint64_t cleaned_bytes = 0;       // room that moving survivors has won in this life
   uint64_t move_lookups = 0;        // in the index, to find and to move survivors, in this life
   uint64_t defragmented_bytes = 0;  // in this life
@@ -258,6 +259,7 @@ class InspectOp {
     uint64_t location = 0;
     // Its bytes are right, but the record that says whose they are is not: it cannot be cleaned.
     bool is_readable = false;
+    bool was_met = false;  // It was counted before, by a scrub or in StoreUsage::damage_met.
   };
 
   virtual ~InspectOp() = default;

@@ -73,6 +73,7 @@ StoreUsage ChunkStoreImpl::usage() const {
   usage.steps = core_.steps();
   usage.unreadable_bytes = core_.segments.unreadable_blocks() * kBlockBytes;
   usage.damage_found = core_.damage_found;
+  usage.damage_met = core_.damage_met;
   usage.cleaned_bytes = survivors_.freed_bytes();
   usage.move_lookups = survivors_.lookups();
   usage.defragmented_bytes = defragmenter_.written_bytes();

@@ -294,9 +294,10 @@ void Inspector::AddFlaw(InspectOp* op, const LiveBlocks& live, const LivePiece& 
   const Chunk* chunk = core_.index.chunks().Find(key);
   if (chunk == nullptr) return;
   const MovedBlock& block = live.blocks[piece.first + i];
+  const uint64_t location = (piece.at + uint64_t{i} * kBlockBytes) / kLocationUnitBytes;
   op->flaws.push_back({chunk->chain, key, LayerId(piece.record.layer), block.block,
-                       Version::FromRaw(block.version),
-                       (piece.at + uint64_t{i} * kBlockBytes) / kLocationUnitBytes, is_readable});
+                       Version::FromRaw(block.version), location, is_readable,
+                       !core_.RememberDamage(location)});
 }
 
 // The checkpoint is made in any case: after it nothing depends on the records of the log before it,

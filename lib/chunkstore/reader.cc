@@ -175,6 +175,7 @@ void Reader::OnRead(Job* job, const absl::Status& status) {
       const uint8_t* block = op.target + size_t{i} * kBlockBytes;
       if (extent.is_unreadable || Crc32c(block, kBlockBytes) != op.results[i].checksum) {
         op.results[i].state = BlockResult::State::kDamaged;
+        core_.MeetDamage(extent.location + uint64_t{i - extent.tag} * kUnitsPerBlock);
       }
     }
   }

@@ -173,6 +173,7 @@ Task Scanner::FetchPayload(std::vector<Entry>* entries, std::vector<Fetch> fetch
       const uint32_t crc = Crc32c(extent.memory + size_t{i} * kBlockBytes, kBlockBytes);
       if (!extent.is_unreadable && crc == (*entries)[f.entry].checksums[f.first + i]) continue;
       damaged->push_back({f.entry, f.first + i});
+      core_.MeetDamage(f.location + uint64_t{i} * kUnitsPerBlock);
     }
   }
   co_return absl::OkStatus();

@@ -55,6 +55,14 @@ absl::Status StoreCore::FailIf(const absl::Status& status) {
   return failure;
 }
 
+bool StoreCore::RememberDamage(uint64_t location) {
+  constexpr size_t kRememberedMax = 4096;
+  if (damage_.size() > kRememberedMax) damage_.clear();
+  const uint64_t sequence = segments[segments.SegmentOf(location)].sequence;
+  const auto [known, is_new] = damage_.try_emplace(location, sequence);
+  return std::exchange(known->second, sequence) != sequence || is_new;
+}
+
 void StoreCore::Log(env::LogLevel level, absl::string_view text) const {
   log_sink_.Log(level, "chunkstore", absl::StrCat("disk ", superblock.disk, ": ", text));
 }

@@ -53,6 +53,9 @@ class StoreCore {
   // The same, if it is an error; returns the store's status.
   absl::Status FailIf(const absl::Status& status);
   void Log(env::LogLevel level, absl::string_view text) const;
+  // False if the damage at this location is known already.
+  bool RememberDamage(uint64_t location);
+  void MeetDamage(uint64_t location) { damage_met += RememberDamage(location); }
   // A log that waits cannot be closed without the work that it waits for.
   bool stopping() const { return closing && !log_waits; }
   Room room() const;
@@ -115,6 +118,7 @@ class StoreCore {
   uint64_t merge_bytes = 0;   // the most memory that merges have had
   uint64_t gap_bytes = 0;     // that joined reads under way read along
   uint64_t damage_found = 0;  // see StoreUsage
+  uint64_t damage_met = 0;    // likewise
   std::vector<uint32_t> contents_segments;  // of the last root; held as a whole
   std::vector<uint32_t> copy_segments;      // likewise, of its second copy
   // Tables that were read by their parity and are to be written anew: their numbers, and where on
@@ -123,6 +127,7 @@ class StoreCore {
   std::vector<uint64_t> mended_pages;
 
  private:
+  std::map<uint64_t, uint64_t> damage_;  // the sequence of its segment, by location
   void OnNextTurn();
 
   StreamHost& host_;

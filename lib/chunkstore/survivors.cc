@@ -90,7 +90,10 @@ Task Survivors::MoveDamaged(StreamWriter& to, const SegmentWalk& victim, const L
       co_await ReadDevice(core_.device, piece.LocationOf(i) * kLocationUnitBytes, block.span());
   if (!read.ok() && !absl::IsDataLoss(read)) co_return read;
   const LiveBlocks& live = victim.live();
-  if (!live.IsIntact({piece.record, piece.first + i}, block, 0)) ++core_.damage_found;
+  if (!live.IsIntact({piece.record, piece.first + i}, block, 0)) {
+    ++core_.damage_found;
+    core_.MeetDamage(piece.LocationOf(i));
+  }
   Append(to, piece.record, &live.blocks[piece.first + i], block,
          {piece.LocationOf(i), victim.sequence()});
   co_return co_await SubmitFullBatches(to);

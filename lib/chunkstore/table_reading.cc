@@ -37,6 +37,7 @@ bool HadRightParity(StoreCore& core, const TableRow& table, uint8_t* bytes) {
 
 void AskForMending(StoreCore& core, const TableRow& table, uint32_t page) {
   if (!core.tables_to_mend.emplace(table.number, OffsetOfPage(table, page)).second) return;
+  ++core.damage_met;
   core.Log(env::LogLevel::kWarning,
            absl::StrCat("a page of its index, at byte ", OffsetOfPage(table, page),
                         ", is damaged: it is made anew of the others"));

@@ -59,7 +59,8 @@ Client::Client(ClientOptions options, env::Reactor& reactor, env::Network& netwo
              .entropy = entropy,
              .secret_key = SecretKey(options_.secret),
              .self = {},
-             .keyring = options_.keyring},
+             .keyring = options_.keyring,
+             .figures = &link_figures_},
       connections_(local_, network, *this),
       context_{reactor,       directory_, connections_, pool,   calls_,   requests_,
                parent_reads_, fills_,     read_ids_,    turns_, mirrors_, log},
@@ -415,6 +416,7 @@ void Client::Close(std::map<VolumeId, Attached>::iterator it, const absl::Status
 // Also: volumes whose session a node has called fenced, what their owner did not know yet, and
 // detaches whose requests have ended.
 void Client::Tick() {
+  longest_stall_ = std::max(longest_stall_, reactor_.Now() - tick_.at());
   tick_.StartIn(kTick);
   starvation_.Look();
   for (auto& [id, fill] : fills_in_order_) {

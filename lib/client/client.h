@@ -230,6 +230,7 @@ class Client final : private control::MetadataLink::Handler,
   void Subscribe(const std::set<std::string>& sections);
   void SendHeartbeat();
   void AddActivity(Heartbeat& heartbeat);  // client_figures.cc
+  void AddDelays(Delays& delays);
   std::optional<OpenRequest> OldestOpenRequest() const;
   void SendReady(const Attached& attached, bool is_attached, const absl::Status& error);
   void SayDetached(const Attachment& attachment);
@@ -267,7 +268,8 @@ class Client final : private control::MetadataLink::Handler,
   ClientEvents& events_;
   ControllerEvents* controller_ = nullptr;
   std::optional<Instant> replaced_at_;  // as a controller, by the word of a node alone
-  link::Local local_;                   // this life, for nodes and metadata
+  link::FiguresByNode link_figures_;
+  link::Local local_;  // this life, for nodes and metadata
 
   directory::Directory directory_;
   NodeConnections connections_;
@@ -311,6 +313,7 @@ class Client final : private control::MetadataLink::Handler,
   std::string cluster_name_;
   Traffic of_ended_;  // volumes
   Instant reported_at_;
+  Duration longest_stall_;  // of this reactor, since the last heartbeat
   env::Starvation starvation_{reactor_.clock(), log_};
   std::optional<Readers> readers_;
   env::Timer heartbeat_;

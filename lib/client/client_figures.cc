@@ -2,6 +2,7 @@
 
 #include "lib/client/client.h"
 #include "lib/client/volume/oldest_request.h"
+#include "lib/control/delays.h"
 #include "lib/control/figures.h"
 
 namespace storpool::client {
@@ -56,6 +57,18 @@ ClientFigures Client::Figures() const {
   *figures.mutable_traffic() = control::ToMessage(all);
   if (const auto oldest = OldestOpenRequest()) *figures.mutable_oldest_request() = *oldest;
   return figures;
+}
+
+void Client::AddDelays(Delays& delays) {
+  link_figures_.TakeInto(delays);
+  const Duration stall = std::exchange(longest_stall_, {});
+  if (stall >= control::kDelayMin) delays.add_stalls_ms(control::MillisOf(stall));
+  const LongestCall longest = std::exchange(context_.longest, {});
+  if (longest.took < control::kLongWait) return;
+  OpenRequest& wait = *delays.add_waits();
+  wait.set_volume(longest.volume.value());
+  wait.set_write(longest.is_write);
+  wait.set_age_ms(control::MillisOf(longest.took));
 }
 
 void Client::AddActivity(Heartbeat& heartbeat) {

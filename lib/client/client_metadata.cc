@@ -155,6 +155,7 @@ void Client::OnRegistered(const Registered& message) {
   registered_ = true;
   if (message.heartbeat_ms() > 0) heartbeat_every_ = Duration::Millis(message.heartbeat_ms());
   heartbeat_.StartIn(heartbeat_every_);
+  link_figures_.RepeatWaits();
   Subscribe(followed_);
   // It may have been lost with the link.
   for (const auto& [id, attached] : volumes_) {
@@ -277,6 +278,7 @@ void Client::SendHeartbeat() {
     heartbeat.set_writer_lease_from_ns(reactor_.Now().nanos());
   }
   AddActivity(heartbeat);
+  AddDelays(*heartbeat.mutable_delays());
   if (options_.extend_heartbeat) options_.extend_heartbeat(heartbeat);
   if (const auto oldest = OldestOpenRequest()) *heartbeat.mutable_oldest_request() = *oldest;
   metadata_.Send(message);

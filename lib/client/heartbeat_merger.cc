@@ -24,12 +24,20 @@ void AddWork(const Message& more, Message& all) {
   *all.mutable_traffic() = control::ToMessage(sum);
 }
 
+// They pile up while another reactor stalls, so the oldest are dropped.
+void AddDelays(const Delays& more, Delays& all) {
+  constexpr size_t kBytesMax = 4096;
+  if (all.ByteSizeLong() > kBytesMax) all.Clear();
+  all.MergeFrom(more);
+}
+
 }  // namespace
 
 std::optional<Heartbeat> HeartbeatMerger::Add(size_t reactor, const Heartbeat& heartbeat) {
   reports_[reactor].last = heartbeat;
   reports_[reactor].is_fresh = true;
   if (heartbeat.has_activity()) reports_[reactor].activity = heartbeat.activity();
+  AddDelays(heartbeat.delays(), reports_[reactor].delays);
 
   const Heartbeat& slowest = std::ranges::min_element(reports_, {}, [](const Report& report) {
                                return AttachmentsVersion(report.last);
@@ -42,8 +50,10 @@ std::optional<Heartbeat> HeartbeatMerger::Add(size_t reactor, const Heartbeat& h
   Heartbeat merged = reports_.front().last;
   merged.set_number(++number_);
   *merged.mutable_sections() = slowest.sections();
+  merged.clear_delays();
   for (Report& report : reports_) {
     KeepOldestRequest(report.last, merged);
+    merged.mutable_delays()->MergeFrom(std::exchange(report.delays, {}));
     if (report.last.has_writer_lease_from_ns()) {
       merged.set_writer_lease_from_ns(
           std::max(merged.writer_lease_from_ns(), report.last.writer_lease_from_ns()));

@@ -25,6 +25,7 @@ class HeartbeatMerger {
     Heartbeat last;
     bool is_fresh = false;             // `last` has not been merged yet
     std::optional<Activity> activity;  // likewise; not every heartbeat has one
+    Delays delays;                     // of all heartbeats that have not been merged yet
   };
 
   void TakeActivities(Heartbeat& merged);

@@ -44,6 +44,7 @@ class CheckedStream : public Stream, public StreamHandler {
     stream_->Close();
   }
   std::string peer_address() const override { return stream_->peer_address(); }
+  TransportFigures transport() const override { return stream_->transport(); }
 
   void OnConnected() override {
     CheckCall();

@@ -38,6 +38,13 @@ class StreamHandler {
   virtual void OnClosed(const absl::Status& reason) = 0;
 };
 
+// What TCP knows of a connection; all zero if it is of another kind. The counts wrap around.
+struct TransportFigures {
+  uint32_t segments = 0;       // with data, sent so far
+  uint32_t retransmitted = 0;  // of those, unless the peer had received the original
+  uint32_t round_trip_us = 0;  // smoothed
+};
+
 class Reactor;
 class Stream;
 
@@ -71,6 +78,8 @@ class Stream {
   virtual DetachedStream Detach() { return nullptr; }
   virtual void Close() = 0;
   virtual std::string peer_address() const = 0;
+  // Costs a system call.
+  virtual TransportFigures transport() const { return {}; }
   virtual bool is_encrypted() const { return false; }
   // Of the shared key with which an accepted stream is secured; empty if there is none.
   virtual std::string key_name() const { return ""; }

@@ -113,6 +113,12 @@ ChainFindings OfChains(const metadata::Leader& leader, const Findings& causes, I
 // findings_of_requests.cc. `causes`: as for OfChains.
 Findings OfRequests(const metadata::Leader& leader, const Findings& causes, Instant now);
 
+// findings_of_delays.cc; part of OfRequests
+Findings OfDelays(const metadata::Leader& leader, Instant now);
+// "node 3", "nodes 1 and 2".
+std::string NameOfPart(metadata::Part part);
+std::string HowOften(const metadata::Stalls::Tally& tally);
+
 // findings_of_fault_sets.cc
 Findings OfFaultSets(const metadata::Leader& leader);
 

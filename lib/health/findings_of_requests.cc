@@ -94,6 +94,26 @@ void AddSlowRequests(const metadata::State& state, const std::string& client,
   AddRemedies(state, client, request, causes, draft);
 }
 
+void AddRecurringWaits(const metadata::State& state, const std::string& client,
+                       const metadata::Stalls::Waits& waits, const Findings& causes,
+                       Findings& findings) {
+  constexpr size_t kCausesShown = 5;
+  std::vector<std::string> parts;
+  for (const metadata::Part part : waits.causes) {
+    if (parts.size() < kCausesShown) parts.push_back(NameOfPart(part));
+  }
+  FindingDraft draft =
+      findings.Add(Finding::WARNING, "requests-wait", client,
+                   absl::StrCat("I/O keeps waiting at ", client, ": ", HowOften(waits),
+                                parts.empty() ? "" : "; delayed by ", absl::StrJoin(parts, "; ")));
+  draft
+      .Because(waits.request.waits_for() == OpenRequest::WAIT_UNSPECIFIED
+                   ? "no single host, disk or link explains these waits"
+                   : "the last of them waited for " + DescribeWait(state, waits.request))
+      .Until("requests have waited over a second fewer than three times in the last minute");
+  AddRemedies(state, client, waits.request, causes, draft);
+}
+
 void AddStalledRequest(const metadata::State& state, const std::string& client,
                        const OpenRequest& request, uint64_t age_ms, const Findings& causes,
                        Findings& findings) {
@@ -135,7 +155,8 @@ bool HasAttachments(const metadata::State& state, uint32_t client) {
 
 // A request counts as open until its client reports otherwise, so the finding is never late.
 Findings OfRequests(const metadata::Leader& leader, const Findings& causes, Instant now) {
-  Findings findings;
+  Findings findings = OfDelays(leader, now);
+  const auto& other_waits = leader.live().stalls().other_waits();
   for (const auto& [id, client] : leader.state().clients()) {
     if (!leader.live().client(client.id()).up || !HasAttachments(leader.state(), client.id()))
       continue;
@@ -151,6 +172,8 @@ Findings OfRequests(const metadata::Leader& leader, const Findings& causes, Inst
     } else if (const auto slow = leader.live().slow_requests(client.id());
                KeepsBeingSlow(slow, now)) {
       AddSlowRequests(leader.state(), Subject("client", id), slow, causes, findings);
+    } else if (const auto waits = other_waits.find(client.id()); waits != other_waits.end()) {
+      AddRecurringWaits(leader.state(), Subject("client", id), waits->second, causes, findings);
     }
   }
   return findings;

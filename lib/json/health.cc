@@ -55,11 +55,19 @@ Json JsonOf(const Finding& finding) {
 }
 
 Json JsonOf(const RaisedAlarm& alarm) {
-  return {{"number", alarm.number()},
-          {"time", alarm.at_seconds()},
-          {"from", alarm.from()},
-          {"text", alarm.text()},
-          {"acknowledged", alarm.acknowledged()}};
+  Json json = {{"number", alarm.number()},
+               {"time", alarm.at_seconds()},
+               {"from", alarm.from()},
+               {"text", alarm.text()},
+               {"acknowledged", alarm.acknowledged()}};
+  AddRepeats(alarm, json);
+  return json;
+}
+
+void AddRepeats(const RaisedAlarm& alarm, Json& json) {
+  if (alarm.repeats() == 0) return;
+  json["count"] = alarm.repeats() + 1;
+  json["lastTime"] = alarm.last_at_seconds();
 }
 
 Json JsonOf(const SiteInfo& site) {

@@ -15,6 +15,8 @@ std::string WordOf(Finding::Severity severity);
 Json JsonOf(const Finding::Remedy& remedy);
 Json JsonOf(const Finding& finding);
 Json JsonOf(const RaisedAlarm& alarm);
+// `count` and `lastTime`, if it was repeated.
+void AddRepeats(const RaisedAlarm& alarm, Json& json);
 Json JsonOf(const SiteInfo& site);
 Json JsonOf(const Capacity& capacity);
 Json JsonOf(const Rates& rates);

@@ -6,6 +6,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/limits.h"
+#include "lib/json/health.h"
 
 namespace storpool::json {
 namespace {
@@ -28,6 +29,7 @@ Json AlarmsOf(const StatusAnswer& status) {
   for (const auto& alarm : status.alarms()) {
     if (alarm.acknowledged()) continue;
     json.push_back({{"time", alarm.at_seconds()}, {"from", alarm.from()}, {"text", alarm.text()}});
+    AddRepeats(alarm, json.back());
   }
   return json;
 }

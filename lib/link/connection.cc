@@ -27,6 +27,9 @@ static_assert(kTickMs * kSilentTicksMax < kEjectionMs, "a dead link is seen befo
 constexpr size_t kProbeBytes = 9216;
 constexpr uint32_t kTicksPerProbe = 3;
 
+// In a tick. A peer that only pings must not fill our send queue.
+constexpr int kAnswersMax = 8;
+
 // A hello lists the sender's disks and nothing longer.
 constexpr uint32_t kHelloPayloadBytesMax = 4 + (kDiskIdMax + 1) * 18;
 
@@ -39,7 +42,8 @@ Connection::Connection(const Local& local, env::Network& network, std::string_vi
       accepted_(false),
       state_(State::kConnecting),
       reader_(local.pool, *this),
-      tick_(local.reactor, [this] { OnTick(); }) {
+      tick_(local.reactor, [this] { OnTick(); }),
+      meter_(kTick) {
   local_.entropy.Fill(nonce_);
   reader_.set_payload_bytes_max(kHelloPayloadBytesMax);
   stream_ = network.Connect(address, this);
@@ -53,6 +57,7 @@ Connection::Connection(const Local& local, std::unique_ptr<env::Stream> stream, 
       state_(State::kAwaitHello),
       reader_(local.pool, *this),
       tick_(local.reactor, [this] { OnTick(); }),
+      meter_(kTick),
       stream_(std::move(stream)) {
   local_.entropy.Fill(nonce_);
   reader_.set_payload_bytes_max(kHelloPayloadBytesMax);
@@ -60,6 +65,7 @@ Connection::Connection(const Local& local, std::unique_ptr<env::Stream> stream, 
 }
 
 Connection::~Connection() {
+  NoteOpenWait();
   if (is_counted_) local_.keyring->CountUnencrypted(-1);
 }
 
@@ -92,10 +98,24 @@ absl::Status Connection::CheckKeyring() const {
 }
 
 void Connection::Close() {
+  NoteOpenWait();
   state_ = State::kClosed;
   if (std::exchange(is_counted_, false)) local_.keyring->CountUnencrypted(-1);
   tick_.Stop();
   stream_->Close();
+}
+
+// The peer is told, or it would blame the network for its unanswered pings.
+void Connection::PauseReading() {
+  if (!std::exchange(is_paused_, true)) stream_->PauseReading();
+  if (ready() && !std::exchange(has_told_pause_, true)) {
+    SendKeepAlives(kFrameHeaderBytes, LinkMeter::kNotReading);
+  }
+}
+
+void Connection::ResumeReading() {
+  is_paused_ = false;
+  stream_->ResumeReading();
 }
 
 void Connection::Fail(const absl::Status& reason) {
@@ -134,6 +154,39 @@ bool Connection::OnMessage(wire::Message&& message) {
             : state_ == State::kReady ? absl::DataLossError("a hello came twice")
                                       : OnHello(*hello);
   return broken_.ok() && state_ != State::kClosed;
+}
+
+void Connection::OnKeepAlive(uint64_t number) {
+  if (!ready() || LinkMeter::IsPing(number) != accepted_) return;
+  LinkFigures* const figures = Figures();
+  if (!accepted_) {
+    if (figures != nullptr) meter_.OnAnswer(number, local_.reactor.Now(), *figures);
+    return;
+  }
+  if (figures != nullptr) meter_.OnPing(local_.reactor.Now(), *figures);
+  if (answers_ == kAnswersMax) return;
+  ++answers_;
+  SendKeepAlives(kFrameHeaderBytes, number + 1);
+}
+
+LinkFigures* Connection::Figures() const {
+  const bool is_own_node = !local_.self.is_client && peer_.node == local_.self.node;
+  if (local_.figures == nullptr || peer_.is_client || is_own_node) return nullptr;
+  return &local_.figures->Of(peer_.node);
+}
+
+// A connection is often given up because of a stall, before its next tick.
+void Connection::NoteOpenWait() {
+  LinkFigures* const figures = ready() ? Figures() : nullptr;
+  if (figures != nullptr) meter_.NoteWait(local_.reactor.Now(), *figures);
+}
+
+// A ping and its answer take the place of the two keep-alives of an idle connection.
+void Connection::Measure() {
+  LinkFigures* const figures = Figures();
+  if (figures == nullptr) return;
+  meter_.OnTick(stream_->transport(), local_.reactor.Now(), *figures);
+  if (!accepted_) SendKeepAlives(kFrameHeaderBytes, meter_.Ping(local_.reactor.Now()));
 }
 
 absl::Status Connection::CheckPeer(const wire::Hello& hello) const {
@@ -195,6 +248,7 @@ void Connection::BecomeReady() {
   reader_.set_payload_bytes_max(wire::kFramePayloadBytesMax);
   is_counted_ = accepted_ && local_.keyring != nullptr && !stream_->is_encrypted();
   if (is_counted_) local_.keyring->CountUnencrypted(1);
+  Measure();
   handler_->OnReady(*this);
 }
 
@@ -231,9 +285,9 @@ void Connection::SendHello(bool with_proof) {
 }
 
 // Keep-alive frames are padding that every release ignores.
-void Connection::SendKeepAlives(size_t size_bytes) {
+void Connection::SendKeepAlives(size_t size_bytes, uint64_t number) {
   uint8_t frame[kFrameHeaderBytes];
-  const size_t frame_bytes = wire::EncodeKeepAlive(frame);
+  const size_t frame_bytes = wire::EncodeKeepAlive(frame, number);
   for (size_t sent = 0; sent < size_bytes; sent += frame_bytes) Queue({frame, frame_bytes}, {});
 }
 
@@ -247,6 +301,10 @@ void Connection::Queue(std::span<const uint8_t> head, const wire::Payload& paylo
 void Connection::OnTick() {
   silent_ticks_ = heard_ ? 0 : silent_ticks_ + 1;
   heard_ = false;
+  answers_ = 0;
+  has_told_pause_ = false;
+  if (is_paused_) PauseReading();
+  if (ready()) Measure();
   if (silent_ticks_ >= kSilentTicksMax) {
     const std::string what =
         state_ == State::kConnecting

@@ -21,6 +21,7 @@
 #include "lib/env/entropy.h"
 #include "lib/env/reactor.h"
 #include "lib/env/stream.h"
+#include "lib/link/link_meter.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/frame_reader.h"
 #include "lib/wire/messages.h"
@@ -36,6 +37,7 @@ struct Local {
   // Who we are: `nonce` and `proof` are ignored.
   wire::Hello self;
   const Keyring* keyring = nullptr;  // if there is one, it replaces `secret_key`
+  FiguresByNode* figures = nullptr;  // if set, connections to other nodes add to it
 };
 
 class Connection : private env::StreamHandler, private wire::FrameReader::Sink {
@@ -71,8 +73,8 @@ class Connection : private env::StreamHandler, private wire::FrameReader::Sink {
   void set_handler(Handler& handler) { handler_ = &handler; }
   // What comes in from now on is kept in memory of `pool`, which outlives it.
   void set_pool(BufferPool& pool) { reader_.set_pool(pool); }
-  void PauseReading() { stream_->PauseReading(); }
-  void ResumeReading() { stream_->ResumeReading(); }
+  void PauseReading();
+  void ResumeReading();
   void Close();
 
   bool ready() const { return state_ == State::kReady; }
@@ -104,10 +106,15 @@ class Connection : private env::StreamHandler, private wire::FrameReader::Sink {
   void OnDrained() override { handler_->OnDrained(*this); }
   void OnClosed(const absl::Status& reason) override;
   bool OnMessage(wire::Message&& message) override;
+  void OnKeepAlive(uint64_t number) override;
 
   void Queue(std::span<const uint8_t> head, const wire::Payload& payload);
   void SendHello(bool with_proof);
-  void SendKeepAlives(size_t size_bytes);
+  void SendKeepAlives(size_t size_bytes, uint64_t number = 0);
+  // nullptr if this connection is not measured.
+  LinkFigures* Figures() const;
+  void Measure();
+  void NoteOpenWait();
   absl::Status OnHello(const wire::Hello& hello);
   absl::Status CheckPeer(const wire::Hello& hello) const;
   // Those that prove something on this connection; ours is made with the first. May be none.
@@ -134,6 +141,10 @@ class Connection : private env::StreamHandler, private wire::FrameReader::Sink {
   bool sent_ = true;   // since the last tick
   int silent_ticks_ = 0;
   uint32_t ticks_ = 0;
+  LinkMeter meter_;
+  int answers_ = 0;  // to pings, since the last tick
+  bool is_paused_ = false;
+  bool has_told_pause_ = false;  // since the last tick
   std::unique_ptr<env::Stream> stream_;
 };
 

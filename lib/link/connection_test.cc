@@ -75,8 +75,8 @@ class ConnectionTest : public testing::Test {
   }
 
   TestKeyring keys1, keys2;
+  FiguresByNode figures;
 
- private:
   env::ManualReactor reactor_;
   env::MemoryNetwork hub_;
   std::unique_ptr<env::Network> network_ = hub_.Attach(reactor_, "n2");
@@ -86,7 +86,6 @@ class ConnectionTest : public testing::Test {
   Local local2_{reactor_, pool_, entropy_, {}, {}, &keys2};
   std::unique_ptr<env::Listener> listener_;
 
- protected:
   void Settle() { reactor_.RunUntilIdle(); }
   void Pass(Duration time) { reactor_.AdvanceBy(time); }
   void DropLargePackets() { hub_.SetFault("n2", "n2", env::LinkFault::kSmallPacketsOnly); }
@@ -190,6 +189,31 @@ TEST_F(ConnectionTest, IdleNodesDetectAnMtuMismatch) {
   DropLargePackets();
   Pass(Duration::Seconds(5));
   EXPECT_TRUE(absl::IsDeadlineExceeded(events1.reason)) << events1.reason;
+}
+
+TEST_F(ConnectionTest, PingsMeasureAStallButNotAPauseInReading) {
+  local1_.figures = &figures;
+  Connect({1, 1}, {1, 1});
+  Pass(Duration::Seconds(2));
+  EXPECT_NE(figures.Of(NodeId(2)).round_trip_us, 0u);
+  two->PauseReading();
+  Pass(Duration::Millis(1500));
+  two->ResumeReading();
+  Pass(Duration::Seconds(3));
+  EXPECT_EQ(figures.Of(NodeId(2)).longest_ms, 0u);
+  hub_.Stall("n2", "n2", true);
+  Pass(Duration::Millis(1500));
+  hub_.Stall("n2", "n2", false);
+  Settle();
+  EXPECT_GE(figures.Of(NodeId(2)).longest_ms, 750u);
+}
+
+TEST(LinkMeter, APeerThatNeverAnswersIsNotLate) {
+  LinkMeter meter(Duration::Millis(750));
+  LinkFigures figures;
+  meter.Ping(Instant());
+  meter.OnTick({}, Instant() + Duration::Seconds(5), figures);
+  EXPECT_EQ(figures, LinkFigures());
 }
 
 Instant AtMs(int64_t ms) { return Instant() + Duration::Millis(ms); }

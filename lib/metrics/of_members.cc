@@ -47,8 +47,8 @@ void AddDisk(const Labels& labels, const NodeFigures::OfDisk& disk, Exposition& 
                 disk.commits());
   out.Counter({"disk_errors_total", "I/O errors returned by the drive."}, labels,
               disk.drive().errors());
-  out.Counter({"disk_damage_total", "Damaged blocks and pages that scrubs have found."}, labels,
-              disk.damage_found());
+  out.Counter({"disk_damage_total", "Damaged blocks and pages that scrubs and reads have found."},
+              labels, disk.damage_found());
   out.Counter({"disk_copied_bytes_total", "Bytes sent to other mirrors in the background."}, labels,
               disk.copied_bytes());
   out.Counter({"disk_cleaned_bytes_total", "Space reclaimed by garbage collection."}, labels,

@@ -42,8 +42,8 @@ void DriveProbe::Run() {
     case Test::kRewrites:
       return Start(Step::kReadForRewrite, Op::kRead, kProbeWriteOffset, kBlockBytes);
     case Test::kNodeLag:
-      const Duration lag = lag_.Take();
-      passed_ = lag > Duration() && lag <= enough_;
+      const Duration mean = lag_.Take(), longest = lag_.TakeLongest();
+      passed_ = mean > Duration() && (watches_for_stalls() ? longest : mean) <= enough_;
       return lag_.Sample();
   }
 }

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "lib/base/limits.h"
+#include "lib/control/delays.h"
 #include "lib/env/device.h"
 #include "lib/env/reactor.h"
 #include "lib/node/bad_ranges.h"
@@ -30,6 +31,7 @@ class DriveProbe final : private env::DeviceIo {
   void Run();
   bool busy() const { return step_ != Step::kIdle; }
   bool passes() const { return suspects_.empty() && (test_ == Test::kNone || passed_); }
+  bool watches_for_stalls() const { return enough_ >= control::kStallProbeLimit; }
 
  private:
   enum class Step : uint8_t { kIdle, kSearch, kReadForRewrite, kTest };

@@ -16,6 +16,8 @@ namespace {
 constexpr Duration kLook = Duration::Millis(500);
 constexpr Duration kCalmFirst = Duration::Seconds(5);
 constexpr Duration kCalmMax = Duration::Seconds(600);
+// Three stalls in a minute are at most 30 s apart, so a drive that had them is watched longer.
+constexpr int kTimesCalmAfterStalls = 6;
 constexpr Duration kWaitingRetryMax = Duration::Seconds(30);
 
 template <class Range, class Test>
@@ -416,7 +418,10 @@ void Drives::Look() {
     Drive& drive = drives_[place];
     if (!drive.given_up) continue;
     if (!IsCalm(place)) drive.calm_since = now;
-    if (now - drive.calm_since < drive.calm_for) {
+    const bool had_stalls = drive.device->is_out_for_stalls() ||
+                            (drive.journal != nullptr && drive.journal->is_out_for_stalls());
+    const Duration calm_for = drive.calm_for * (had_stalls ? kTimesCalmAfterStalls : 1);
+    if (now - drive.calm_since < std::min(calm_for, kCalmMax)) {
       drive.device->Test();
       if (drive.journal != nullptr && !drive.journal->hangs()) drive.journal->Test();
       waits = true;

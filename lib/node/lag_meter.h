@@ -27,6 +27,8 @@ class LagMeter {
     if (samples_ == 0) return {};
     return std::max(std::exchange(sum_, {}) / std::exchange(samples_, 0), Duration::Nanos(1));
   }
+  // Of the samples since the last call.
+  Duration TakeLongest() { return std::exchange(longest_, {}); }
 
  private:
   // Intervals vary, so that they cannot fall into step with periodic stalls.
@@ -37,6 +39,7 @@ class LagMeter {
   void OnTimer() {
     sum_ = sum_ + (reactor_.Now() - timer_.at());
     ++samples_;
+    longest_ = std::max(longest_, reactor_.Now() - timer_.at());
     if (reactor_.Now() < until_) Arm();
   }
 
@@ -46,6 +49,7 @@ class LagMeter {
   int64_t jitter_ms_ = 0;
   int64_t samples_ = 0;
   Duration sum_;
+  Duration longest_;
 };
 
 }  // namespace storpool::node

@@ -303,6 +303,8 @@ void MetadataSession::OnRegistered(const Registered& registered) {
   reports_.Send(message);
   reports_.Repeat();
   lines_.ReportAll();
+  services_.link_figures.RepeatWaits();
+  beat_.StartIn(beat_every_);  // Else the first one would seem late.
   Beat();
 }
 
@@ -353,6 +355,7 @@ void MetadataSession::Beat() {
     // Room comes in whole segments.
     const uint64_t grown_bytes = disk->given().grown_bytes();
     if (grown_bytes >= kSegmentBytes) room.set_grown_bytes(grown_bytes);
+    disk->scrubber().CountDamageMet();
     disk->scrubber().Report(room);
     ReportCopies(*disk, room);
     ReportStored(*disk, *room.mutable_stored());
@@ -366,6 +369,7 @@ void MetadataSession::Beat() {
   if (services_.reactor_index == 0) beat.set_heard_nodes(peers_.HeardNodes());
   changes_.Report(beat);
   meter_.AddActivity(beat);
+  meter_.AddDelays(drives_, services_.reactor.Now() - beat_.at(), *beat.mutable_delays());
   for (size_t place = 0; place < drives_.places(); ++place) {
     if (const LockedDisk* locked = drives_.locked(place)) *beat.add_locked() = *locked;
     if (const UnopenedDisk* unopened = drives_.unopened(place)) *beat.add_unopened() = *unopened;

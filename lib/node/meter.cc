@@ -1,11 +1,14 @@
 #include "lib/node/meter.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "lib/chunkstore/copy_layout.h"
+#include "lib/control/delays.h"
 #include "lib/control/figures.h"
 #include "lib/node/chain_table.h"
 #include "lib/node/disk_host.h"
+#include "lib/node/drives.h"
 
 namespace storpool::node {
 
@@ -36,6 +39,24 @@ void Meter::AddLag(Heartbeat& beat) {
   if (beat.activity().disks_size() > 0 && starvation_.percent() == 0) lag_.Sample();
   const auto lag_us = static_cast<uint32_t>((lag_.Take().nanos() + 999) / 1000);
   for (DiskRoom& room : *beat.mutable_disks()) room.set_lag_us(lag_us);
+}
+
+void Meter::AddDelays(const Drives& drives, Duration late, Delays& delays) {
+  services_.link_figures.TakeInto(delays);
+  const Duration stall = std::max(late, lag_.TakeLongest());
+  if (stall >= control::kDelayMin) delays.add_stalls_ms(control::MillisOf(stall));
+  for (DiskHost* disk : chains_.disks()) {
+    if (disk->failed()) continue;
+    for (WatchedDevice* drive : {&disk->drive(), drives.journal(disk->id())}) {
+      const WatchedDevice::Stall longest = drive ? drive->TakeStall() : WatchedDevice::Stall();
+      if (longest.length < control::kDelayMin) continue;
+      Delays::OfDisk& one = *delays.add_disks();
+      one.set_disk(disk->id().value());
+      one.set_longest_ms(control::MillisOf(longest.length));
+      one.set_of_journal(drive != &disk->drive());
+      one.set_write(longest.of_write);
+    }
+  }
 }
 
 void Meter::AddDisk(DiskHost& disk, Duration span, Activity& activity) {

@@ -16,12 +16,15 @@ namespace storpool::node {
 
 class ChainTable;
 class DiskHost;
+class Drives;
 
 class Meter {
  public:
   Meter(Services& services, const ChainTable& chains);
 
   void AddActivity(Heartbeat& beat);
+  // `late`: by how much this heartbeat is.
+  void AddDelays(const Drives& drives, Duration late, Delays& delays);
   NodeFigures Figures();
 
  private:

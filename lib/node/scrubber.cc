@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/reasons.h"
 #include "lib/node/chain_table.h"
 #include "lib/node/disk_host.h"
 
@@ -134,9 +135,31 @@ void Scrubber::OnJournalLoss(uint64_t unreadable_bytes) {
 // Blocks that are known to be lost are found again each time; another scrub would not repair them.
 void Scrubber::OnDamageFound(uint64_t count) {
   const DiskScrub& scrub = kept_.scrub();
-  if (count == damage_found_ || scrub.began_seconds() != 0 || scrub.paused_seconds() != 0) return;
+  if (count == damage_found_ || scrub.began_seconds() != 0) return;
+  if (scrub.paused_seconds() != 0) {
+    if (std::exchange(damage_told_, count) == count) return;
+    return context_.reports.Alarm(
+        absl::StrCat("garbage collection has found damage on disk ", disk_.id().value(),
+                     ", whose scrubs are paused: continue them to repair it"));
+  }
   damage_found_ = count;
   if (lost_.empty()) StartUnasked();
+}
+
+uint64_t Scrubber::found_ever() const {
+  return kept_.scrub().found_ever() + disk_.store().usage().damage_met - damage_met_;
+}
+
+void Scrubber::CountDamageMet() {
+  const uint64_t total = found_ever();
+  if (total == kept_.scrub().found_ever()) return;
+  damage_met_ = disk_.store().usage().damage_met;
+  kept_.mutable_scrub()->set_found_ever(total);
+  Save();
+  context_.reports.Alarm(absl::StrCat("disk ", disk_.id().value(),
+                                      " has returned damaged data (errors so far: ", total,
+                                      "): scrub it, and if errors recur, replace the drive"),
+                         {{kinds::kDisk, disk_.id().value()}});
 }
 
 void Scrubber::StartUnasked() {
@@ -332,10 +355,10 @@ void Scrubber::OnCompared(const Comparer::Outcome& outcome) {
   GoOn();
 }
 
-void Scrubber::Count(uint64_t found) {
+void Scrubber::Count(uint64_t found, uint64_t known) {
   DiskScrub& scrub = *kept_.mutable_scrub();
   scrub.set_found(scrub.found() + found);
-  scrub.set_found_ever(scrub.found_ever() + found);
+  scrub.set_found_ever(scrub.found_ever() + found - known);
 }
 
 void Scrubber::OnDone(const absl::Status& status) {
@@ -357,7 +380,8 @@ void Scrubber::OnInspected() {
     return std::ranges::count(lost_, flaw.location, &Flaw::location) > 0;
   });
   DiskScrub& scrub = *kept_.mutable_scrub();
-  Count(flaws.size() + mended + mended_pages.size() + lost_pages.size());
+  const auto met = static_cast<uint64_t>(std::ranges::count(flaws, true, &Flaw::was_met));
+  Count(flaws.size() + mended + mended_pages.size() + lost_pages.size(), met + mended_pages.size());
   scrub.set_done_bytes(scrub.done_bytes() + live_bytes);
   scrub.set_healed(scrub.healed() + mended + mended_pages.size());
   if (!lost_pages.empty()) scrub.set_damaged_pages(static_cast<uint32_t>(lost_pages.size()));

@@ -32,7 +32,9 @@ class Scrubber : private chunkstore::InspectOp {
   // The same for StoreUsage::damage_found, unless scrubs are paused.
   void OnDamageFound(uint64_t count);
   void Report(DiskRoom& room) const;
-  uint64_t found_ever() const { return kept_.scrub().found_ever(); }
+  // Counts the damage that the store has met outside scrubs, and raises an alarm for it.
+  void CountDamageMet();
+  uint64_t found_ever() const;
   Comparer& comparer() { return comparer_; }
   Voter& voter() { return voter_; }
   // Compares a chunk out of turn and repairs it: from `source`, or else by majority (4.16).
@@ -56,7 +58,8 @@ class Scrubber : private chunkstore::InspectOp {
   void ResolveNext();
   void OnResolved(const Comparer::Outcome& outcome, uint64_t replaced_blocks);
   void ListDifferences(const Comparer::Outcome& outcome);
-  void Count(uint64_t found);
+  // `known`: so many of them are in the total already.
+  void Count(uint64_t found, uint64_t known = 0);
   void GoOn();
   void Begin();
   void End();
@@ -81,6 +84,8 @@ class Scrubber : private chunkstore::InspectOp {
   uint64_t order_ = 0;
   uint64_t journal_loss_bytes_ = 0;  // that a scrub has been started for
   uint64_t damage_found_ = 0;        // likewise
+  uint64_t damage_told_ = 0;         // in an alarm, while scrubs were paused
+  uint64_t damage_met_ = 0;          // that is in the total
   Job job_ = Job::kNone;
   bool stopped_ = false;
   uint64_t unhealed_ = 0;  // of the step, as far as they are counted

@@ -9,6 +9,7 @@
 #include "lib/base/types.h"
 #include "lib/env/log_sink.h"
 #include "lib/env/reactor.h"
+#include "lib/link/link_meter.h"
 #include "lib/node/reactor_id.h"
 #include "lib/node/throttle.h"
 
@@ -39,6 +40,7 @@ struct Services {
   Graveyard& graveyard;
   Throttle throttle{reactor};
   uint32_t cluster_level = 0;  // the feature level; 0 while it is unknown or below 4
+  link::FiguresByNode link_figures = {};
 
   ReactorId id() const { return {self, reactor_index}; }
   void Log(env::LogLevel level, std::string_view text) const { log.Log(level, "node", text); }

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/reasons.h"
+#include "lib/control/delays.h"
 
 namespace storpool::node {
 namespace {
@@ -11,6 +12,8 @@ namespace {
 // Looks are counted, not time: if this process stood still itself, the drive is not to blame.
 constexpr Duration kLookAtRequests = Duration::Millis(500);
 constexpr int kLooksMax = 10;
+// A stall is reported when it ends, so that it counts once. From here on it may never end.
+constexpr int kLooksOfOpenStall = 4;
 // While a last copy retries a read. Server drives report a bad sector after 7 s, which chains that
 // have other mirrors can just afford; desktop drives take up to two minutes.
 constexpr int kLooksWithSomeLastCopies = 16;
@@ -84,8 +87,11 @@ void WatchedDevice::Queue(env::DeviceIo* io) {
   request->side = io->op == env::DeviceIo::Op::kRead      ? &reads_
                   : io->op == env::DeviceIo::Op::kDiscard ? &discards_
                                                           : &writes_;
-  if (request->side->under_way++ == 0) request->side->looks = 0;
   request->began = reactor_.Now();
+  if (request->side->under_way++ == 0) {
+    request->side->looks = 0;
+    request->side->silent_since = request->began;
+  }
   request->side->pace.Begin(request->began);
   if (!look_.active()) look_.StartIn(kLookAtRequests);
   device_.Queue(request);
@@ -96,11 +102,15 @@ void WatchedDevice::Done(Request* request, const absl::Status& status) {
   request->side->looks = 0;
   const Instant now = reactor_.Now();
   request->side->pace.End(request->size_bytes, now);
+  const Duration silence = now - std::exchange(request->side->silent_since, now);
+  const Duration took = now - request->began;
+  if (took >= control::kDelayMin)
+    NoteStall(*request->side, took >= control::kLongWait ? took : silence);
   if (!status.ok()) {
     ++traffic_.errors;
     OnError(*request, status);
   } else if (request->side != &discards_) {
-    traffic_.Add(request->side == &reads_, request->size_bytes, now - request->began);
+    traffic_.Add(request->side == &reads_, request->size_bytes, took);
     if (request->op == env::DeviceIo::Op::kWrite) bad_.OnWritten(RangeOf(*request));
   }
   env::DeviceIo* outer = request->outer;
@@ -147,8 +157,9 @@ void WatchedDevice::Look() {
   if (reads_.under_way + writes_.under_way == 0) return;
   look_.StartIn(kLookAtRequests);
   for (Side* side : {&reads_, &writes_}) {
-    if (side->under_way == 0 || ++side->looks < kLooksMax) continue;
-    if (side->looks < LooksAllowed()) continue;
+    if (side->under_way == 0 || ++side->looks < kLooksOfOpenStall) continue;
+    NoteStall(*side, reactor_.Now() - side->silent_since);
+    if (side->looks < kLooksMax || side->looks < LooksAllowed()) continue;
     return GiveUp(
         absl::UnavailableError(absl::StrCat(
             "it has not answered a ", side == &reads_ ? "read" : "write", " for ",
@@ -156,6 +167,12 @@ void WatchedDevice::Look() {
         Duration(), DriveProbe::Test::kNone);
   }
 }
+
+void WatchedDevice::NoteStall(const Side& side, Duration length) {
+  if (&side != &discards_ && length > stall_.length) stall_ = {length, &side == &writes_};
+}
+
+WatchedDevice::Stall WatchedDevice::TakeStall() { return std::exchange(stall_, {}); }
 
 WatchedDevice::Paces WatchedDevice::TakePaces() {
   const Instant now = reactor_.Now();

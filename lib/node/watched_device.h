@@ -56,6 +56,13 @@ class WatchedDevice final : public env::Device {
     Duration read, write;
   };
   Paces TakePaces();
+  // Since this was asked last: the longest time in which it answered nothing, or its longest
+  // request if that took over a second. Shorter requests may just have been queued.
+  struct Stall {
+    Duration length;
+    bool of_write = false;
+  };
+  Stall TakeStall();
   // Flushes count as writes.
   const Traffic& traffic() const { return traffic_; }
 
@@ -68,6 +75,7 @@ class WatchedDevice final : public env::Device {
   }
   LastCopies last_copies() const { return last_copies_(); }
   bool passes() const { return probe_ == nullptr || probe_->passes(); }
+  bool is_out_for_stalls() const { return probe_ != nullptr && probe_->watches_for_stalls(); }
   bool lacked_space() const { return absl::IsResourceExhausted(given_up_); }
 
  private:
@@ -77,10 +85,12 @@ class WatchedDevice final : public env::Device {
     size_t under_way = 0;
     int looks = 0;  // since the last answer
     Pace pace;
+    Instant silent_since;  // while a request is under way
   };
   void Done(Request* request, const absl::Status& status);
   void OnError(const Request& request, const absl::Status& status);
   void Look();
+  void NoteStall(const Side& side, Duration length);
   void Refuse();
   absl::Status Named(const absl::Status& error) const;
   bool IsKnownBad(const env::DeviceIo& io) const;
@@ -94,6 +104,7 @@ class WatchedDevice final : public env::Device {
   std::optional<std::string> journal_;
   absl::Status given_up_;
   Traffic traffic_;
+  Stall stall_;
   Side reads_, writes_, discards_;  // writes_: flushes too; discards may take long
   std::vector<std::unique_ptr<Request>> requests_;
   std::vector<Request*> spare_;

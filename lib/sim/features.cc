@@ -90,6 +90,7 @@ constexpr auto kFeatureRows = [] {
       {kSlowLinks, "slow-links", 50, "a link is up to 200 times slower; links"},
       {kLinkFaults, "link-faults", 50, "firewalls, lost routes, a wrong MTU; faults"},
       {kLateMessages, "late-messages", 55, "one direction of a link is late by up to 3 s; links"},
+      {kRecurringStalls, "recurring-stalls", 20, "one part keeps stalling; findings checked"},
       {kSlowEtcd, "slow-etcd", 60, "etcd answers late; periods", {kMetadataQuorum}},
       {kPausedMachines, "paused-machines", 25, "virtual machines and their clocks pause; pauses"},
       {kLongOutage, "long-outage", 15, "a process is frozen or down for over a minute; once"},

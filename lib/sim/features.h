@@ -76,6 +76,7 @@ enum class Feature : uint8_t {
   kSlowLinks,
   kLinkFaults,
   kLateMessages,
+  kRecurringStalls,
   kSlowEtcd,
   kPausedMachines,
   kLongOutage,

@@ -8,6 +8,7 @@
 #include "lib/sim/one_run.h"
 #include "lib/sim/pods.h"
 #include "lib/sim/projects.h"
+#include "lib/sim/recurring_stalls.h"
 #include "lib/sim/site_faults.h"
 
 namespace storpool::sim {
@@ -64,6 +65,11 @@ absl::Status OneRun::Steps() {
   if (SnapshotLoad* snapshots = cluster_.snapshots()) snapshots->Run(true);
   if (CloneLoad* clones = cluster_.clones()) clones->Run(true);
   if (Has(kRestrictedHosts)) SP_RETURN_IF_ERROR(restrictions_.Start());
+  if (Has(kRecurringStalls)) {
+    Random random = cluster_.world().random().Fork();
+    const StallCause cause = DrawStallCause(cluster_, random);
+    SP_RETURN_IF_ERROR(Named("recurring stalls", RunRecurringStalls(cluster_, cause, random)));
+  }
   if (Has(kWitness) || Has(kSites)) SP_RETURN_IF_ERROR(Named("site incident", SiteIncident()));
   if (Has(kIncident)) {
     const uint64_t kind = cluster_.world().random().Below(static_cast<uint64_t>(Incident::kCount));

@@ -29,6 +29,7 @@ class TapStream final : public env::Stream {
   void ResumeReading() override { inner_->ResumeReading(); }
   void Close() override { inner_->Close(); }
   std::string peer_address() const override { return inner_->peer_address(); }
+  env::TransportFigures transport() const override { return inner_->transport(); }
 
  private:
   bool PassOne() {

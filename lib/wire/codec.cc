@@ -210,8 +210,9 @@ size_t Encode(const Message& message, BufferPool& pool, std::span<uint8_t> head,
   return std::visit([&](const auto& m) { return Encode(m, pool, head, payload); }, message);
 }
 
-size_t EncodeKeepAlive(std::span<uint8_t> head) {
+size_t EncodeKeepAlive(std::span<uint8_t> head, uint64_t number) {
   FrameHeader header;
+  header.number = number;
   header.type = static_cast<uint8_t>(FrameType::kKeepAlive);
   SealHeader(header);
   std::memcpy(head.data(), &header, sizeof header);

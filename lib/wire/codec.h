@@ -24,7 +24,7 @@ size_t Encode(const Message& message, BufferPool& pool, std::span<uint8_t> head,
 template <class M>
 size_t Encode(const M& message, BufferPool& pool, std::span<uint8_t> head, Payload& payload);
 // The 64 bytes of a keep-alive.
-size_t EncodeKeepAlive(std::span<uint8_t> head);
+size_t EncodeKeepAlive(std::span<uint8_t> head, uint64_t number = 0);
 
 // `header` was accepted by CheckHeader; `body` and `payload` have the lengths that it names.
 absl::StatusOr<Message> Decode(const FrameHeader& header, std::span<const uint8_t> body,

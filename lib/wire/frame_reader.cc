@@ -84,7 +84,10 @@ absl::Status FrameReader::Deliver() {
   have_header_ = false;
   have_body_ = false;
   ++frames_;
-  if (header_.type == static_cast<uint8_t>(FrameType::kKeepAlive)) return absl::OkStatus();
+  if (header_.type == static_cast<uint8_t>(FrameType::kKeepAlive)) {
+    if (header_.number != 0) sink_.OnKeepAlive(header_.number);
+    return absl::OkStatus();
+  }
   absl::StatusOr<Message> message = Decode(header_, body_, std::move(payload_), *pool_);
   if (!message.ok()) return message.status();
   if (!sink_.OnMessage(*std::move(message))) {

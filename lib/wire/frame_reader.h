@@ -24,6 +24,8 @@ class FrameReader {
     virtual ~Sink() = default;
     // False: stop now. The reader may have been destroyed.
     virtual bool OnMessage(Message&& message) = 0;
+    // One whose number is not 0.
+    virtual void OnKeepAlive(uint64_t number) { static_cast<void>(number); }
   };
 
   FrameReader(BufferPool& pool, Sink& sink) : pool_(&pool), sink_(sink) {}

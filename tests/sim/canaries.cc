@@ -335,6 +335,15 @@ Seams PodsIgnoreEachOther() {
   return seams;
 }
 
+// 6.7: nodes say nothing of the stalls of their drives.
+Seams StallsOfDrivesAreHidden() {
+  Seams seams;
+  seams.to_metadata = [](const std::string&, ToMetadata& message) {
+    if (message.has_heartbeat()) message.mutable_heartbeat()->mutable_delays()->clear_disks();
+  };
+  return seams;
+}
+
 // The page repeats a change without its id.
 Seams PageOmitsIds() {
   Seams seams;
@@ -393,6 +402,7 @@ std::vector<Canary> Canaries() {
        ChangingAttachments([](Attachment& a) { a.clear_other_writers(); }),
        {kSecondWriters}},
       {"LeasesNeverExpire", "5.13", LeasesNeverExpire(), {kSecondWriters}},
+      {"StallsOfDrivesAreHidden", "stalls", StallsOfDrivesAreHidden(), {kRecurringStalls}},
       {"TheWitnessLeads", "6.19", TheWitnessLeads(), {kWitness}},
       {"SitesAreJudgedNodeByNode", "6.19", SitesAreJudgedNodeByNode(), {kSites}},
       {"PodsIgnoreEachOther", "pods", PodsIgnoreEachOther(), {kPods}},

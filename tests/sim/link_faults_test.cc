@@ -58,7 +58,7 @@ class LinkScene {
   }
   void Repair() {
     cluster.site().network.ClearFaults();
-    for (int second = 0; second < 60 && !Status().findings().empty(); ++second) Pass(1);
+    for (int second = 0; second < 75 && !Status().findings().empty(); ++second) Pass(1);
     EXPECT_TRUE(Status().findings().empty()) << Status().DebugString();
     EXPECT_EQ(cluster.load().verdict(), absl::OkStatus());
     EXPECT_EQ(cluster.site().ledger.verdict(), absl::OkStatus());
@@ -130,7 +130,8 @@ TEST(LinkFaults, ALateLinkBetweenNodesIsReportedAndNotBlamedOnTheClient) {
       const std::string link = scene.Find("link-bad").subject();
       ASSERT_FALSE(link.starts_with("client")) << late_ms;
       reported_seconds += !link.empty() || !scene.Find("requests-slow").kind().empty() ||
-                          !scene.Find("requests-stalled").kind().empty();
+                          !scene.Find("requests-stalled").kind().empty() ||
+                          scene.Find("link-stalls").subject() == "nodes 1 and 2";
     }
     EXPECT_GE(reported_seconds, 20) << late_ms;
     set_lateness(Duration());

@@ -31,6 +31,13 @@
 namespace storpool::client {
 
 // What all volumes of a client share. All outlive the volumes.
+// Of the calls that have ended since the last heartbeat.
+struct LongestCall {
+  Duration took;
+  VolumeId volume;
+  bool is_write = false;
+};
+
 struct VolumeContext {
   env::Reactor& reactor;
   const directory::Directory& directory;
@@ -45,6 +52,7 @@ struct VolumeContext {
   Mirrors& mirrors;
   env::LogSink& log;
   const HeldGrants* grants = nullptr;  // of a restricted host
+  LongestCall longest = {};
 };
 
 // What a volume is while one session lasts.

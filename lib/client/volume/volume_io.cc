@@ -459,14 +459,17 @@ void Volume::Finish(Call* call) {
 // A comparison that differs has not failed.
 void Volume::Count(const Call& call) {
   const block::BlockIo& io = *call.io;
+  const Duration took = context_.reactor.Now() - call.began;
+  if (took > context_.longest.took) {
+    context_.longest = {took, session().volume, io.op != block::BlockOp::kRead};
+  }
   if (io.op == block::BlockOp::kFlush || io.op == block::BlockOp::kBlockStatus) return;
   if (!call.status.ok()) {
     traffic_.errors += !absl::IsFailedPrecondition(call.status);
     return;
   }
   const bool is_hole = io.op == block::BlockOp::kTrim || io.op == block::BlockOp::kWriteZeroes;
-  traffic_.Add(io.op == block::BlockOp::kRead, is_hole ? 0 : io.size_bytes,
-               context_.reactor.Now() - call.began);
+  traffic_.Add(io.op == block::BlockOp::kRead, is_hole ? 0 : io.size_bytes, took);
 }
 
 }  // namespace storpool::client

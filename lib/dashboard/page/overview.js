@@ -75,7 +75,8 @@ function overviewPage() {
   return [
     findingsSection((finding) => !finding.detailOf),
     alarms.length > 0 && section("alarms", "Alarms", make("ul", "", alarms.slice(-10).map(
-      (alarm) => make("li", "", `${moment(alarm.time)}, ${alarm.from}: ${alarm.text}`)))),
+      (alarm) => make("li", "", `${moment(alarm.time)}, ${alarm.from}: ${alarm.text}` +
+        (alarm.lastTime ? ` (${alarm.count} times, last at ${moment(alarm.lastTime)})` : ""))))),
     work.length > 0 && section("work", "Background work", table(["work", "done", "time left", "left", "rate", "disks"], work.map((one) => [
       one.kind, percentCell(one.doneBytes, one.doneBytes + one.remainingBytes), duration(one.remainingSeconds),
       size(one.remainingBytes), speed(one.bytesPerSecond), one.disks]))),

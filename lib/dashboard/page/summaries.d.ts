@@ -19,7 +19,7 @@ interface ShownHost {
 }
 
 interface State {
-  status: {clusterName: string; healthy: boolean; summary: string; alarms: {time: number; from: string; text: string}[]};
+  status: {clusterName: string; healthy: boolean; summary: string; alarms: {time: number; from: string; text: string; count?: number; lastTime?: number}[]};
   findings: ShownFinding[];
   samples: Sample[];
   capacity: {

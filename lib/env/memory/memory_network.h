@@ -37,6 +37,8 @@ class MemoryNetwork {
       std::function<Duration(const std::string& from, const std::string& to, size_t size_bytes)>;
   // How many of `size_bytes` that have arrived are handed on at once: at least 1.
   using Piece = std::function<size_t(size_t size_bytes)>;
+  // Whether a send is lost, and has to be retransmitted.
+  using Loss = std::function<bool(const std::string& from, const std::string& to)>;
 
   MemoryNetwork() = default;
   MemoryNetwork(const MemoryNetwork&) = delete;
@@ -48,6 +50,7 @@ class MemoryNetwork {
 
   void set_delay(Delay delay) { delay_ = std::move(delay); }
   void set_piece(Piece piece) { piece_ = std::move(piece); }
+  void set_loss(Loss loss) { loss_ = std::move(loss); }
 
   // One way: bytes sent by `from` wait, and go on when the stall ends. Nobody is told.
   void Stall(const std::string& from, const std::string& to, bool stalled);
@@ -73,6 +76,7 @@ class MemoryNetwork {
 
   Delay delay_;
   Piece piece_;
+  Loss loss_;
   std::set<Link> stalled_;            // from, to
   std::set<Link> broken_;             // both orders
   std::map<Link, LinkFault> faults_;  // from, to

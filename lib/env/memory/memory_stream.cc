@@ -12,6 +12,7 @@ namespace {
 
 constexpr size_t kSmallPacketBytesMax = 1460;
 constexpr uint64_t kBytesBeforeReset = 10u << 10;
+constexpr Duration kRetransmitTime = Duration::Millis(200);  // doubles, as in TCP
 
 }  // namespace
 
@@ -74,8 +75,22 @@ void MemoryStream::OnPhase(Phase) {
     peer_->Reset();
     return Reset();
   }
+  if (const Duration late = Transmit(); late > Duration()) {
+    peer_->last_at_ = std::max(peer_->last_at_, peer_->reactor_.clock().Now() + late);
+  }
   peer_->Deliver({Delivery::Kind::kBytes, {}, std::exchange(out_, {}), {}}, size);
   handler_->OnDrained();
+}
+
+Duration MemoryStream::Transmit() {
+  ++transport_.segments;
+  Duration late;
+  while (hub_.loss_ && hub_.loss_(host_, peer_host_)) {
+    ++transport_.segments;
+    ++transport_.retransmitted;
+    late = late * 2 + kRetransmitTime;
+  }
+  return late;
 }
 
 void MemoryStream::Deliver(Delivery delivery, size_t size_bytes) {

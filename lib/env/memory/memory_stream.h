@@ -24,6 +24,7 @@ class MemoryStream : public Stream, private PhaseHook {
   void ResumeReading() override;
   void Close() override;
   std::string peer_address() const override { return peer_address_; }
+  TransportFigures transport() const override { return transport_; }
 
   // For the network.
   static void Join(MemoryStream* a, MemoryStream* b);
@@ -50,6 +51,8 @@ class MemoryStream : public Stream, private PhaseHook {
 
   void OnPhase(Phase phase) override;
   void Deliver(Delivery delivery, size_t size_bytes);
+  // Counts one segment, and returns how long its retransmissions take.
+  Duration Transmit();
   void OnTime();
   void HandOn(std::span<const uint8_t> bytes, const LifeWatch& watch);
   bool Stalled() const;
@@ -69,6 +72,7 @@ class MemoryStream : public Stream, private PhaseHook {
   bool paused_ = false;
   bool reset_ = false;
   uint64_t sent_bytes_ = 0;
+  TransportFigures transport_;
   std::vector<uint8_t> out_;
   std::deque<Delivery> in_;
   Instant last_at_;

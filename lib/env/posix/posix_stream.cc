@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <cstddef>
 #include <cstring>
 #include <utility>
 
@@ -155,6 +156,19 @@ void PosixStream::ResumeReading() {
 
 void PosixStream::Acknowledge() {
   if (fd_ >= 0) SetNumber(fd_, IPPROTO_TCP, TCP_QUICKACK, 1);
+}
+
+// The C library's tcp_info ends before the newer fields, and conflicts with the kernel's. A field
+// that an old kernel lacks stays zero.
+TransportFigures PosixStream::transport() const {
+  constexpr size_t kDataSegmentsOut = 39, kDuplicatesReported = 54;
+  std::array<uint32_t, kDuplicatesReported + 1> words = {};
+  socklen_t size_bytes = sizeof words;
+  if (fd_ < 0 || getsockopt(fd_, IPPROTO_TCP, TCP_INFO, words.data(), &size_bytes) != 0) return {};
+  const uint32_t retransmitted = words[offsetof(tcp_info, tcpi_total_retrans) / 4];
+  return {.segments = words[kDataSegmentsOut],
+          .retransmitted = retransmitted - std::min(retransmitted, words[kDuplicatesReported]),
+          .round_trip_us = words[offsetof(tcp_info, tcpi_rtt) / 4]};
 }
 
 DetachedStream PosixStream::Detach() {

@@ -36,6 +36,7 @@ class PosixStream : public Stream, private FdHandler, private PhaseHook {
   DetachedStream Detach() override;
   void Close() override;
   std::string peer_address() const override { return peer_; }
+  TransportFigures transport() const override;
 
  private:
   enum class State { kConnecting, kOpen, kFailed, kClosed };

@@ -56,6 +56,7 @@ class TlsStream final : public Stream, public StreamHandler {
   DetachedStream Detach() override;
   void Close() override;
   std::string peer_address() const override { return inner_->peer_address(); }
+  TransportFigures transport() const override { return inner_->transport(); }
   bool is_encrypted() const override { return has_begun(); }
   std::string key_name() const override { return key_name_; }
 

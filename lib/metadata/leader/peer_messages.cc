@@ -147,6 +147,7 @@ void Leader::OnHeartbeat(const PeerState& peer, const Heartbeat& message) {
     slow_orders_.Heard(peer.id, room);
   }
   pace_orders_.OnHeartbeat(peer, message);
+  slow_orders_.OnHeartbeat(peer, message);
   (peer.kind == PeerKind::kNode ? live_.FactsOfNode(peer.id) : live_.FactsOfClient(peer.id))
       .security = message.security();
   if (peer.kind == PeerKind::kNode) {

@@ -103,6 +103,20 @@ TEST_F(ScrubberTest, HealsFromTheOnlyCopyThatIsWhole) {
   EXPECT_EQ(Scrub(2).found(), 0u);
 }
 
+TEST_F(ScrubberTest, DamageThatAReadMeetsIsCountedOnce) {
+  Restart(2);
+  for (const uint16_t disk : {1, 2, 3}) Damage(disk);
+  cluster.answers_for_line = true;
+  for (int i = 0; i < 3; ++i) {
+    EXPECT_EQ(client->Read(3, {10, 1}).result, wire::Result::kMediaError);
+  }
+  cluster.RunFor(Duration::Seconds(1));
+  for (const uint16_t disk : {1, 2, 3}) EXPECT_EQ(Said(disk).found_ever(), 1u) << disk;
+  EXPECT_TRUE(cluster.node(3).log.Has("disk 3 has returned damaged data"));
+  EXPECT_EQ(Scrub(3).found(), 1u);
+  EXPECT_EQ(Said(3).found_ever(), 1u);
+}
+
 TEST_F(ScrubberTest, HealsASectorWhoseErrorComesAfterTheDiskWasGivenUp) {
   Restart(2);
   cluster.answers_for_line = true;

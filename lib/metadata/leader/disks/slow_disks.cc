@@ -105,6 +105,18 @@ bool SlowDisks::OtherIsOut(uint32_t node, const std::set<uint32_t>& out_on, Inst
          std::ranges::any_of(out_on, [node](uint32_t other) { return other != node; });
 }
 
+bool SlowDisks::LooksSlow(uint32_t disk) const {
+  const auto is_slow = [](const Speed& speed) { return speed.slow_since != Instant::Max(); };
+  return std::ranges::any_of(drives_, [&](const auto& drive) {
+    return drive.first.first == disk && std::ranges::any_of(drive.second.speeds, is_slow);
+  });
+}
+
+void SlowDisks::NoteLeaving(uint32_t node, Instant now) {
+  told_node_ = node;
+  told_until_ = now + kLeaves;
+}
+
 SlowDisks::Slow SlowDisks::Tick(const std::set<uint32_t>& out_on,
                                 const std::function<bool(uint32_t disk)>& can_spare, Instant now) {
   kept_.clear();
@@ -119,8 +131,7 @@ SlowDisks::Slow SlowDisks::Tick(const std::set<uint32_t>& out_on,
       kept_.push_back(slow);
       continue;
     }
-    told_node_ = disk.node;
-    told_until_ = now + kLeaves;
+    NoteLeaving(disk.node, now);
     // What is said of it from now on begins anew.
     std::erase_if(drives_, [&slow](const auto& drive) { return drive.first.first == slow.disk; });
     slow.why += "; it returns automatically when its latency recovers";

@@ -43,6 +43,12 @@ class SlowDisks {
   Slow Tick(const std::set<uint32_t>& out_on, const std::function<bool(uint32_t disk)>& can_spare,
             Instant now);
 
+  // Whether a disk of another node is out, or has just been told to leave.
+  bool OtherIsOut(uint32_t node, const std::set<uint32_t>& out_on, Instant now) const;
+  void NoteLeaving(uint32_t node, Instant now);
+  // As of the last Tick, however briefly.
+  bool LooksSlow(uint32_t disk) const;
+
   // Disks that were slow at the last Tick, but had to stay in service.
   const std::vector<Slow>& kept() const { return kept_; }
 
@@ -67,8 +73,6 @@ class SlowDisks {
     std::array<Speed, SlowDisk::Measure_ARRAYSIZE> speeds;  // by side
   };
   std::optional<uint32_t> OthersUs(const Facts& disk, Side side, Instant now) const;
-  // Whether a disk of another node is out, or has just been told to leave.
-  bool OtherIsOut(uint32_t node, const std::set<uint32_t>& out_on, Instant now) const;
   Slow Judge(DriveId id, Facts& disk, Side side, Instant now) const;
 
   std::map<DriveId, Facts> drives_;

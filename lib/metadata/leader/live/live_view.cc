@@ -84,32 +84,6 @@ void LiveView::SetLocalPaths(uint64_t volume, uint32_t client, const LocalPaths&
   }
 }
 
-void LiveView::AddAlarm(int64_t at_seconds, const std::string& from, const std::string& text) {
-  RaisedAlarm& alarm = alarms_.emplace_back();
-  alarm.set_number(++alarms_raised_);
-  alarm.set_at_seconds(at_seconds);
-  alarm.set_from(from);
-  alarm.set_text(text);
-  if (alarms_.size() > kAlarmsMax) alarms_.pop_front();
-}
-
-void LiveView::SetObjectsOfLastAlarm(const Alarm& reported) {
-  constexpr size_t kObjectsBytesMax = 256;
-  RaisedAlarm objects;
-  *objects.mutable_objects() = reported.objects();
-  if (objects.ByteSizeLong() <= kObjectsBytesMax) alarms_.back().MergeFrom(objects);
-}
-
-bool LiveView::Acknowledge(uint64_t alarm) {
-  bool found = alarm == 0;
-  for (RaisedAlarm& raised : alarms_) {
-    if (alarm != 0 && raised.number() != alarm) continue;
-    raised.set_acknowledged(true);
-    found = true;
-  }
-  return found;
-}
-
 void LiveView::AddPause(uint64_t snapshot, Duration pause) {
   pauses_[snapshot] = pause;
   if (pauses_.size() > kOperationsMax) pauses_.erase(pauses_.begin());

@@ -15,9 +15,12 @@
 
 #include "lib/base/types.h"
 #include "lib/metadata/leader/live/activities.h"
+#include "lib/metadata/leader/live/alarms.h"
 #include "lib/metadata/leader/live/bad_links.h"
 #include "lib/metadata/leader/live/governor.h"
 #include "lib/metadata/leader/live/growth.h"
+#include "lib/metadata/leader/live/link_quality.h"
+#include "lib/metadata/leader/live/stalls.h"
 #include "lib/metadata/leader/live/transfers.h"
 #include "storpool/v1/admin.pb.h"
 #include "storpool/v1/control.pb.h"
@@ -75,7 +78,6 @@ uint32_t UsedPercent(const DiskRoom& room);
 
 class LiveView {
  public:
-  static constexpr size_t kAlarmsMax = 100;
   static constexpr size_t kOperationsMax = 4096;  // whose outcome is remembered
 
   // Facts of one that was never seen are all zero.
@@ -114,8 +116,9 @@ class LiveView {
   }
   // Why an operation on snapshots was given up; empty if it was not, or too long ago.
   std::string failure(uint64_t operation) const { return Get(failed_operations_, operation); }
-  const std::deque<RaisedAlarm>& alarms() const { return alarms_; }  // oldest first
-  uint64_t alarms_raised() const { return alarms_raised_; }          // since this leader began
+  const std::deque<RaisedAlarm>& alarms() const { return alarms_.all(); }  // oldest first
+  uint64_t alarms_raised() const { return alarms_.raised(); }  // since this leader began
+  uint64_t last_raised(const RaisedAlarm& alarm) const { return alarms_.LastRaised(alarm); }
   // Comings and goings of nodes and clients have numbers, from 1; this is the last one's.
   uint64_t last_change() const { return last_change_; }
   // Why the relocator cannot go on, or empty.
@@ -129,6 +132,8 @@ class LiveView {
   const Governor& governor() const { return governor_; }
   const TransferWatch& transfers() const { return transfers_; }
   const Growth& growth() const { return growth_; }
+  const Stalls& stalls() const { return stalls_; }
+  const LinkQuality& link_quality() const { return link_quality_; }
   bool is_load_light() const { return governor_.IsLoadLight(activities_.disks().size()); }
   bool has_resyncs() const { return !resyncs_.empty(); }
   size_t rooms() const { return rooms_.size(); }
@@ -160,11 +165,13 @@ class LiveView {
   void SetLocalPaths(uint64_t volume, uint32_t client, const LocalPaths& paths);
   void AddPause(uint64_t snapshot, Duration pause);
   void AddFailedOperation(uint64_t operation, std::string why);
-  void AddAlarm(int64_t at_seconds, const std::string& from, const std::string& text);
-  void SetObjectsOfLastAlarm(const Alarm& reported);
-  void ClearAlarms() { alarms_.clear(); }
+  void AddAlarm(int64_t at_seconds, const std::string& from, const std::string& text) {
+    alarms_.Add(at_seconds, from, text);
+  }
+  void SetObjectsOfLastAlarm(const Alarm& reported) { alarms_.SetObjectsOfLast(reported); }
+  void ClearAlarms() { alarms_.Clear(); }
   // 0: all. False: there is no such alarm.
-  bool Acknowledge(uint64_t alarm);
+  bool Acknowledge(uint64_t alarm) { return alarms_.Acknowledge(alarm); }
   void SetRelocationBlocked(std::string why) { relocation_blocked_ = std::move(why); }
   BadLinks& bad_links() { return bad_links_; }
   BadLinks& doubted_links() { return doubted_links_; }
@@ -173,6 +180,8 @@ class LiveView {
   Governor& governor() { return governor_; }
   TransferWatch& transfers() { return transfers_; }
   Growth& growth() { return growth_; }
+  Stalls& stalls() { return stalls_; }
+  LinkQuality& link_quality() { return link_quality_; }
 
  private:
   template <class Map, class Key>
@@ -200,8 +209,7 @@ class LiveView {
   std::map<uint64_t, Duration> pauses_;                                // of the newest snapshots
   std::map<uint64_t, std::string> failed_operations_;                  // the newest
   std::map<std::pair<uint64_t, uint32_t>, LocalPaths> local_paths_;    // volume, client
-  std::deque<RaisedAlarm> alarms_;
-  uint64_t alarms_raised_ = 0;
+  Alarms alarms_;
   uint64_t last_change_ = 0;
   std::string relocation_blocked_;
   BadLinks bad_links_, doubted_links_;
@@ -210,6 +218,8 @@ class LiveView {
   Governor governor_;
   TransferWatch transfers_;
   Growth growth_;
+  Stalls stalls_;
+  LinkQuality link_quality_;
   int64_t started_seconds_ = 0;
 };
 
