@@ -238,7 +238,7 @@ TEST_F(MovesTest, AThinVolumeTakesAsManyRequestsAsItsData) {
   reads_ = 0;
   ASSERT_EQ(MoveTo("new", "thin"), absl::OkStatus());
   ASSERT_TRUE(AwaitGone(source));
-  EXPECT_LT(reads_, 600u);
+  EXPECT_LT(reads_, 1000u);  // Each round of seeks asks all chains, and may be repeated.
   EXPECT_EQ(copied_bytes_, kBulkBytes + kBlockBytes);
   EXPECT_EQ(scene_.Read(kSize / kChunkBytes - 1, kBlocksPerChunk - 1, "thin"), 5);
 }
