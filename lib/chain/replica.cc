@@ -349,6 +349,12 @@ void Replica::OnStoreFailed(Instant, Effects& out) {
   ReplicaState& s = *state_;
   s.store_failed = true;
   s.raise_orders.clear();
+  // Its node stays connected and its chains keep their members, so nothing else tells the source.
+  if (s.sync_target.stage != SyncTarget::Stage::kIdle) {
+    const DiskId source = s.named().tail().disk;
+    out.Add(Send{source,
+                 wire::SyncEnd{s.CommonTo(source), s.sync_target.session, "its disk has failed"}});
+  }
   EndEpoch(s, out);
   s.role = Role::kNone;
   s.retry_at = Instant::Max();
