@@ -38,7 +38,9 @@ class OtherDaemons final : public api::MetadataGroup, public api::JoinSupport {
 
   MetadataStatusAnswer Status() const override {
     MetadataStatusAnswer status;
-    status.add_daemons()->set_process(1);
+    MetadataStatusAnswer::Daemon& daemon = *status.add_daemons();
+    daemon.set_process(1);
+    daemon.set_runs(true);
     return status;
   }
   void Remove(const MetadataRemoveRequest& request,

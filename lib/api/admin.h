@@ -99,6 +99,8 @@ class Admin final : public Commands {
   void Call(const GovernorStatusRequest& request, Done<GovernorStatusAnswer> done);
   void Call(const SettingsListRequest& request, Done<SettingsListAnswer> done);
   void Call(const SettingsUpdateRequest& request, Done<ChangeAnswer> done);
+  void Call(const WhatIfRequest& request, Done<WhatIfAnswer> done);
+  void Call(const RiskAcceptRequest& request, Done<ChangeAnswer> done);
   void Call(const MaintenanceStatusRequest& request, Done<MaintenanceStatusAnswer> done);
   void Call(const MaintenanceListRequest& request, Done<MaintenanceListAnswer> done);
   void Call(const MaintenanceSetRequest& request, Done<ChangeAnswer> done);
@@ -231,7 +233,8 @@ class Admin final : public Commands {
   StatusAnswer StatusOfProject(const std::string& project) const;
   health::Findings OfIscsi() const;
   health::Findings OfStandbys(const MetadataStatusAnswer& status) const;
-  // In the order of `status`.
+  // Causes come first. It fills `survival` if the answer has one, and leaves the effect on volumes
+  // in `summary`.
   health::Findings FindAll(StatusAnswer& answer) const;
   void AddFindings(StatusAnswer& answer);
   void Render(Finding::Remedy& remedy) const;  // for its host

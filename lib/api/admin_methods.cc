@@ -28,6 +28,8 @@ constexpr AdminMethod kAdminMethods[] = {
     {"GovernorStatus", kRead, kCluster, kQuery, kAlways},
     {"SettingsList", kRead, kCluster, kQuery, kAlways},
     {"SettingsUpdate", kAdmin, kCluster, kLogged, kAlways, kSpace},
+    {"WhatIf", kRead, kCluster, kQuery, kAlways},
+    {"RiskAccept", kAdmin, kCluster, kLogged, kWithId},
     {"MaintenanceStatus", kRead, kCluster, kQuery, kAlways},
     {"MaintenanceList", kRead, kCluster, kQuery, kAlways},
     {"MaintenanceSet", kAdmin, kCluster, kLogged, kWithId},

@@ -1,4 +1,4 @@
-// Commands about nodes that are to be stopped, and about the settings of the cluster.
+// Commands about losses, about nodes that are to be stopped, and about the settings of the cluster.
 
 #include "lib/metadata/state/chains/maintenance.h"
 
@@ -9,7 +9,9 @@
 #include "absl/strings/str_join.h"
 #include "lib/api/admin.h"
 #include "lib/health/metadata_health.h"
+#include "lib/health/what_if.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/metadata/state/cluster/hosts.h"
 #include "lib/metadata/state/errors.h"
 
 namespace storpool::api {
@@ -18,8 +20,44 @@ namespace {
 // Two heartbeats have not come, and soon its disks may be out.
 constexpr Duration kDoubtfulSilence = Duration::Millis(2 * kHeartbeatMs + kHeartbeatMs / 2);
 
-std::string_view MachineOf(std::string_view address) {
-  return address.substr(0, address.rfind(':'));
+// Machines that were set up by hand are told by their addresses, because they may share a name.
+health::Voting WithoutMachinesOf(const metadata::State& state, metadata::NodeSet nodes,
+                                 const MetadataStatusAnswer& status) {
+  return health::Voting(status).Lose([&](const health::Voting::Part& part) {
+    const Host* host = metadata::FindHost(state.records(), part.host);
+    return std::ranges::any_of(state.nodes(), [&](const auto& entry) {
+      const Node& node = entry.second;
+      return (nodes & metadata::OnlyNode(node.id())) != 0 &&
+             (node.address().starts_with(part.ip + ":") ||
+              (host != nullptr && host->has_enrollment() && node.host() == part.host));
+    });
+  });
+}
+
+void AddMetadataObstacles(const health::Voting& after, const MetadataStatusAnswer& status,
+                          const MaintenanceMargins& margins, MaintenanceStatusAnswer& answer) {
+  const int spare = after.Spare();
+  if (status.stands_still()) {
+    answer.add_obstacles("no chain could fail over from the node: " + status.outlook());
+    answer.set_passes_by_itself(false);
+  } else if (margins.has_metadata_spare_min() &&
+             std::cmp_less(spare, margins.metadata_spare_min())) {
+    const auto may_lead = std::ranges::count_if(after.parts(), &health::Voting::Part::may_lead);
+    const bool lacks_votes = after.Votes() - health::QuorumOf(status) <= spare;
+    answer.add_obstacles(
+        lacks_votes && !status.etcd().empty()
+            ? absl::StrCat("only ", after.Votes(),
+                           " etcd members vote on other machines, and a "
+                           "quorum is ",
+                           health::QuorumOf(status), ": see 'metadata status'")
+            : absl::StrCat("only ", may_lead, " of ", status.daemons_size(),
+                           " metadata daemons run on other machines: see 'metadata status'"));
+    answer.set_passes_by_itself(false);
+  } else if (spare < 0) {
+    answer.add_notes(
+        "metadata needs this machine, and chains need metadata to fail over: stop the node first, "
+        "and shut down the machine once 'status' shows the node as down");
+  }
 }
 
 }  // namespace
@@ -42,35 +80,40 @@ void Admin::AddLiveObstacles(const MaintenanceStatusRequest& request,
     answer.add_obstacles(absl::StrCat("disk ", id, " would stay locked: ", room->keys().fault()));
     answer.set_passes_by_itself(false);
   }
-  const MetadataStatusAnswer daemons = StatusOfMetadata();
-  const std::string_view machine = MachineOf(state().FindNode(request.node())->address());
-  const int64_t elsewhere = std::ranges::count_if(daemons.daemons(), [&](const auto& daemon) {
-    return daemon.runs() && MachineOf(daemon.address()) != machine;
-  });
-  const int64_t votes = std::ranges::count_if(daemons.etcd(), [&](const auto& member) {
-    return health::Votes(member) && MachineOf(member.address()) != machine;
-  });
-  const int64_t spare_daemons = elsewhere - (daemons.daemons_size() / 2 + 1);
-  const int64_t spare = daemons.etcd().empty()
-                            ? spare_daemons
-                            : std::min(spare_daemons, votes - health::QuorumOf(daemons));
-  const MaintenanceMargins& margins = request.margins();
-  if (daemons.stands_still()) {
-    answer.add_obstacles("no chain could fail over from the node: " + daemons.outlook());
-    answer.set_passes_by_itself(false);
-  } else if (margins.has_metadata_spare_min() && spare < int64_t{margins.metadata_spare_min()}) {
-    answer.add_obstacles(
-        spare < spare_daemons
-            ? absl::StrCat("only ", votes, " etcd members vote on other machines, and a quorum is ",
-                           health::QuorumOf(daemons), ": see 'metadata status'")
-            : absl::StrCat("only ", elsewhere, " of ", daemons.daemons_size(),
-                           " metadata daemons run on other machines: see 'metadata status'"));
-    answer.set_passes_by_itself(false);
-  } else if (spare < 0) {
-    answer.add_notes(
-        "metadata needs this machine, and chains need metadata to fail over: stop the node first, "
-        "and shut down the machine once 'status' shows the node as down");
+  health::Loss loss{.nodes = metadata::OnlyNode(request.node())};
+  for (const Maintenance& other : state().cluster().maintenance()) {
+    loss.nodes |= metadata::OnlyNode(other.node());
   }
+  const health::HostsView view = ViewOfHosts();
+  AddMetadataObstacles(WithoutMachinesOf(state(), loss.nodes, view.metadata), view.metadata,
+                       request.margins(), answer);
+  // The log's own check counts copies. It knows neither the links nor the state of mirrors.
+  if (!answer.obstacles().empty() ||
+      !metadata::CheckNodeStop(state(), request.node(), request.margins()).obstacles.empty()) {
+    return;
+  }
+  const health::Hosts hosts = health::AllHosts(view);
+  const WhatIfAnswer after = health::WhatIf(view, hosts, clock_.Now()).Answer(loss);
+  if (after.survives() || after.volumes(0).already()) return;
+  answer.add_obstacles(absl::StrCat(after.volumes(0).name(), " would stop, because ",
+                                    after.causes(0), ": see 'explain'"));
+}
+
+void Admin::Call(const WhatIfRequest& request, Done<WhatIfAnswer> done) {
+  const health::HostsView view = ViewOfHosts();
+  const health::Hosts hosts = health::AllHosts(view);
+  const health::WhatIf what_if(view, hosts, clock_.Now());
+  const absl::StatusOr<health::Loss> loss = health::LossOf(request, what_if);
+  if (!loss.ok()) return done(loss.status());
+  WhatIfAnswer answer = what_if.Answer(*loss);
+  answer.set_generation(generation());
+  done(std::move(answer));
+}
+
+void Admin::Call(const RiskAcceptRequest& request, Done<ChangeAnswer> done) {
+  metadata::Command command;
+  *command.mutable_accept_risk() = request;
+  Change(std::move(command), std::move(done));
 }
 
 void Admin::Call(const MaintenanceStatusRequest& request, Done<MaintenanceStatusAnswer> done) {

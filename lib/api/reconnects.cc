@@ -81,7 +81,8 @@ NeededPeers PeersNeededBy(const google::protobuf::Message& request, const metada
   if (needs_all || MayMoveVolume(request) ||
       IsRequestOf<DiskScrubRequest, DiskAddRequest, DiskRemoveRequest, DiskLocateRequest,
                   SpaceListRequest, TrashListRequest, SnapshotChangesRequest, RecoverRequest,
-                  RecoverStatusRequest, MaintenanceStatusRequest, MaintenanceSetRequest>(request)) {
+                  RecoverStatusRequest, WhatIfRequest, MaintenanceStatusRequest,
+                  MaintenanceSetRequest>(request)) {
     for (const auto& [id, node] : state.nodes()) needed.nodes.insert(node.id());
   }
   return needed;

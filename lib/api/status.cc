@@ -11,6 +11,7 @@
 #include "lib/health/hosts.h"
 #include "lib/health/security.h"
 #include "lib/health/sites.h"
+#include "lib/health/what_if.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/model/cluster_level.h"
@@ -54,11 +55,27 @@ health::Findings OfListeners(const metadata::State& state,
   return findings;
 }
 
+// The cause, and then what it means for volumes. It always quotes the first reason, because
+// storpoolctl prints only the others.
+std::string TroubleOf(const StatusAnswer& answer, const std::string& effect) {
+  const std::string& reason = answer.reasons(0);
+  const auto first = std::ranges::find(answer.findings(), reason, &Finding::text);
+  const auto link = std::ranges::find(answer.findings(), "link-bad", &Finding::kind);
+  const bool is_effect =
+      first->subject().starts_with("template ") || first->subject().starts_with("volumes ");
+  if (is_effect) return link == answer.findings().end() ? reason : link->text() + "; " + reason;
+  return effect.empty() ? reason : reason + "; " + effect;
+}
+
 }  // namespace
 
 health::Findings Admin::FindAll(StatusAnswer& answer) const {
   const Instant now = clock_.Now();
-  const health::Findings nodes = health::OfNodes(leader_, now, answer),
+  const health::HostsView view = ViewOfHosts();
+  const health::Hosts hosts = health::AllHosts(view);
+  const health::WhatIf what_if(view, hosts, now);
+  if (answer.has_survival()) *answer.mutable_survival() = health::SurvivalOf(what_if);
+  const health::Findings nodes = health::OfNodes(view, now, answer),
                          disks = health::OfDisks(leader_, now, answer),
                          links = health::OfLinks(leader_);
   health::Findings causes = nodes;
@@ -66,20 +83,17 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
   causes.Append(links);
   const health::Findings kept = health::OfKeptCopies(leader_);
   causes.Append(kept);
-  const health::ChainFindings chains = health::OfChains(leader_, causes, now, answer);
-  const health::HostsView view = ViewOfHosts();
-  const health::Hosts hosts = health::AllHosts(view);
-  health::Findings all = health::OfHistories(leader_, self_.address,
-                                             StatusOfMetadata().folder());  // It explains others.
+  const health::ChainFindings chains = health::OfChains(what_if, causes, now, answer);
+  answer.set_summary(chains.effect);
+  health::Findings all =
+      health::OfHistories(leader_, self_.address, view.metadata.folder());  // It explains others.
   all.Append(health::OfRollback(leader_));
-  all.Append(chains.dangers);
   health::AddSites(view, hosts, *answer.mutable_capacity());
-  all.Append(health::OfSites(view, hosts, answer.capacity()));
-  all.Append(health::OfStalledResyncs(leader_, now));
   for (const health::Findings& more :
-       {health::OfMetadata(view.metadata), nodes, disks, kept, health::OfLostRanges(leader_),
-        chains.others, health::OfClients(leader_, answer), links, OfIscsi(),
-        health::OfStarvation(leader_), health::OfCapacity(leader_, answer),
+       {health::OfSites(what_if, hosts, answer.capacity()), nodes, disks, chains.dangers,
+        health::OfStalledResyncs(leader_, now), health::OfMetadata(view.metadata), kept,
+        health::OfLostRanges(leader_), chains.others, health::OfClients(leader_, answer), links,
+        OfIscsi(), health::OfStarvation(leader_), health::OfCapacity(leader_, answer),
         health::OfMaintenance(leader_, now), health::OfMoves(leader_),
         health::OfFills(leader_, now)}) {
     all.Append(more);
@@ -94,7 +108,8 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
   all.Append(health::OfBackups(leader_, clock_.WallSeconds()));
   all.Append(health::OfRestoration(leader_));
   all.Append(health::OfMetadataCopies(leader_));
-  all.Append(health::OfFaultSets(leader_));
+  all.Append(health::OfFaultSets(what_if));
+  all.Append(health::OfRisks(what_if, all));
   all.Append(health::OfTables(leader_));
   all.Append(health::OfRequests(leader_, causes, now));  // A symptom comes after its causes.
   const health::Machines machines(view, hosts);
@@ -138,6 +153,7 @@ void Admin::Call(const StatusRequest&, Done<StatusAnswer> done) {
   answer.set_generation(generation());
   CountVolumes(state(), answer);
   for (const RaisedAlarm& alarm : live().alarms()) *answer.add_alarms() = alarm;
+  answer.mutable_survival();
   AddFindings(answer);
   answer.set_healthy(answer.reasons().empty());
   answer.set_summary(absl::StrCat(
@@ -145,7 +161,7 @@ void Admin::Call(const StatusRequest&, Done<StatusAnswer> done) {
       answer.nodes_up(), "/", answer.nodes(), " nodes, ", answer.disks_up(), "/", answer.disks(),
       " disks, ", answer.clients_up(), "/", answer.clients(), " clients up, ", answer.volumes(),
       answer.volumes() == 1 ? " volume" : " volumes",
-      answer.healthy() ? "" : absl::StrCat("; ", answer.reasons(0))));
+      answer.healthy() ? "" : "; " + TroubleOf(answer, answer.summary())));
   done(std::move(answer));
 }
 

@@ -34,6 +34,8 @@ class LeaderSearch {
   // Likewise not empty. The current round continues.
   void SetAddresses(std::vector<std::string> addresses) { addresses_ = std::move(addresses); }
 
+  const std::vector<std::string>& addresses() const { return addresses_; }
+
   // When the last one has failed, does not lead, or is lost.
   Try Next(Instant now);
 

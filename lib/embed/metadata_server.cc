@@ -205,7 +205,8 @@ class MetadataServer::Impl {
           daemon_->LeadElsewhere(address);
         },
         [this](const absl::Status& why) { OnHalt(why); },
-        [this](const std::string& leader_host) { return daemon_->ClaimToLead(leader_host); }};
+        [this](const std::string& leader_host) { return daemon_->ClaimToLead(leader_host); },
+        [this](const std::string& host) { return daemon_ != nullptr && daemon_->IsWitness(host); }};
     keys_.emplace(options_.folder, options_.state_folder, *options_.log);
     auto log = server::MetadataLog::Open(options_.folder, *store_, options_.listen, reactor,
                                          *options_.log, keys_->keyring(), events);

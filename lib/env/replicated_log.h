@@ -63,6 +63,16 @@ class ReplicatedLog {
   // Stricter: `then` runs only when it is proved, without any clock, that no other daemon led at
   // the time of the call. It may take a second, or never run.
   virtual void WhenConfirmed(absl::AnyInvocable<void()> then) { then(); }
+  // Of a daemon that leads: it has not reached the log for so long that another one may.
+  virtual bool MayBeDeposed() const { return false; }
+  // Of a daemon that leads: until the next call, a daemon on one of these hosts may take the lead
+  // at once, and gets `note`, a word. False if the lead cannot change hands, or has done so too
+  // often.
+  virtual bool OfferLead(const std::vector<std::string>& /*hosts*/, const std::string& /*note*/) {
+    return false;
+  }
+  // Of the offer by which this daemon has come to lead; empty if there was none.
+  virtual std::string NoteOfOffer() const { return ""; }
   // From now on, durably, only programs that know this level of the cluster can open the log: it
   // may get commands that others would skip. Blocks, as Trim does. A log that cannot do it says so,
   // and its cluster stays at its level.

@@ -22,6 +22,9 @@ namespace storpool::health {
 using remedy::Do;
 using remedy::Steps;
 
+struct HostsView;
+class WhatIf;
+
 // Adds to one finding.
 class FindingDraft {
  public:
@@ -71,7 +74,7 @@ std::set<std::string> AwaitedDisks(const metadata::State& state,
 // Those below also count into `answer` what they look at.
 
 // findings_of_services.cc
-Findings OfNodes(const metadata::Leader& leader, Instant now, StatusAnswer& answer);
+Findings OfNodes(const HostsView& view, Instant now, StatusAnswer& answer);
 Findings OfClients(const metadata::Leader& leader, StatusAnswer& answer);
 Findings OfLinks(const metadata::Leader& leader);
 Findings OfDuplicates(const metadata::Leader& leader);
@@ -106,8 +109,9 @@ Findings OfCapacity(const metadata::Leader& leader, StatusAnswer& answer);
 struct ChainFindings {
   Findings dangers;  // what stands still, or would be lost with one disk more
   Findings others;
+  std::string effect;  // on volumes, "6 volumes have fewer copies"; empty if there is none
 };
-ChainFindings OfChains(const metadata::Leader& leader, const Findings& causes, Instant now,
+ChainFindings OfChains(const WhatIf& what_if, const Findings& causes, Instant now,
                        StatusAnswer& answer);
 
 // findings_of_requests.cc. `causes`: as for OfChains.
@@ -120,7 +124,10 @@ std::string NameOfPart(metadata::Part part);
 std::string HowOften(const metadata::Stalls::Tally& tally);
 
 // findings_of_fault_sets.cc
-Findings OfFaultSets(const metadata::Leader& leader);
+Findings OfFaultSets(const WhatIf& what_if);
+
+// findings_of_risks.cc. It leaves out the tables of which `known` says the same.
+Findings OfRisks(const WhatIf& what_if, const Findings& known);
 
 // findings_of_tables.cc
 Findings OfTables(const metadata::Leader& leader);

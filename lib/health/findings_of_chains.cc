@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/base/size.h"
-#include "lib/health/findings.h"
+#include "lib/health/what_if.h"
 #include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/chains/maintenance.h"
 #include "lib/metadata/state/chains/placing.h"
@@ -15,17 +15,83 @@
 namespace storpool::health {
 namespace {
 
+// The volumes that each finding is about.
+struct Affected {
+  std::set<uint64_t> down, unwritable, last_copy, degraded;
+};
+
 // One table, with what is needed to explain it.
 struct TableCase {
+  const WhatIf& what_if;
   const metadata::Leader& leader;
   const Findings& causes;
   const Table& table;
   const TableHealth& health;
   Instant now;
+  Affected affected = {};
 
   std::string subject() const { return metadata::NameOfTable(leader.state(), table); }
   std::string Chains(uint32_t count) const { return absl::StrCat(count, " chains of ", subject()); }
+  std::set<uint64_t> VolumesWhere(absl::FunctionRef<bool(const ChainHealth&)> holds) const {
+    const metadata::State& state = leader.state();
+    std::vector<uint32_t> chains = state.ChainsOfTable(table.id());
+    std::erase_if(chains, [&](uint32_t chain) {
+      return !holds(
+          HealthOf(chain, *state.FindChain(chain), table.replication(), state, leader.live()));
+    });
+    return what_if.VolumesOn(table.id(), chains);
+  }
 };
+
+// "6 volumes have fewer copies"; empty for none.
+std::string Phrase(const std::set<uint64_t>& volumes, const char* of_one, const char* of_several) {
+  if (volumes.empty()) return "";
+  return absl::StrCat(Counted(volumes.size(), "volume"), " ",
+                      volumes.size() == 1 ? of_one : of_several);
+}
+std::string AreDown(const Affected& a) { return Phrase(a.down, "is down", "are down"); }
+std::string AreUnwritable(const Affected& a) {
+  return Phrase(a.unwritable, "takes no writes", "take no writes");
+}
+std::string HaveLastCopy(const Affected& a) {
+  return Phrase(a.last_copy, "is down to one copy", "are down to one copy");
+}
+std::string AreDegraded(const Affected& a) {
+  return Phrase(a.degraded, "has fewer copies", "have fewer copies");
+}
+
+std::string Before(const std::string& effect, const std::string& text) {
+  return effect.empty() ? text : effect + ": " + text;
+}
+
+Affected AffectedOf(const TableCase& c, uint32_t min_copies) {
+  Affected affected;
+  if (c.health.down > 0)
+    affected.down = c.VolumesWhere([](const ChainHealth& h) { return h.down; });
+  if (c.health.degraded == 0) return affected;
+  const auto with_fewer = [&c](uint32_t copies) {
+    return c.VolumesWhere(
+        [copies](const ChainHealth& h) { return h.degraded && !h.down && h.copies < copies; });
+  };
+  if (min_copies > 1) affected.unwritable = with_fewer(min_copies);
+  std::erase_if(affected.unwritable, [&c](uint64_t id) {
+    return metadata::MinCopiesOf(c.leader.state().records(), *c.leader.state().FindVolume(id)) < 2;
+  });
+  if (c.health.last_copies > 0) affected.last_copy = with_fewer(2);
+  affected.degraded = with_fewer(c.table.replication());
+  return affected;
+}
+
+// Each volume counts once, by the worst that holds for it.
+std::string EffectOf(Affected all) {
+  std::set<uint64_t> named;
+  for (std::set<uint64_t>* volumes : {&all.down, &all.unwritable, &all.last_copy, &all.degraded}) {
+    std::erase_if(*volumes, [&named](uint64_t id) { return !named.insert(id).second; });
+  }
+  std::vector phrases = {AreDown(all), AreUnwritable(all), HaveLastCopy(all), AreDegraded(all)};
+  std::erase(phrases, "");
+  return absl::StrJoin(phrases, ", ");
+}
 
 // Whether the disk that the finding is about has copies of this table that are kept aside.
 bool KeepsCopies(const TableCase& c, const Finding& finding) {
@@ -131,8 +197,9 @@ uint32_t ChainsWithFewer(const TableCase& c, uint32_t copies) {
 }
 
 void AddChainsDown(const TableCase& c, Findings& findings) {
-  FindingDraft draft = findings.Add(Finding::CRITICAL, "chains-down", c.subject(),
-                                    WhatIsDown("of " + c.subject(), c.health));
+  FindingDraft draft =
+      findings.Add(Finding::CRITICAL, "chains-down", c.subject(),
+                   Before(AreDown(c.affected), WhatIsDown("of " + c.subject(), c.health)));
   draft.Until("a disk that served them last is back, or they are recovered; their I/O waits");
   if (!ExplainByCauses(c, c.health.waited_for, draft)) {
     draft.Because("the disks that served them last were forgotten or replaced")
@@ -179,21 +246,23 @@ void AddDangers(const TableCase& c, uint32_t min_copies, Findings& findings) {
   if (const uint32_t count = health.degraded == 0 ? 0 : ChainsWithFewer(c, min_copies); count > 0) {
     FindingDraft draft =
         findings.Add(Finding::CRITICAL, "writes-wait", c.subject(),
-                     absl::StrCat("writes to ", c.Chains(count), " wait: they have fewer than ",
-                                  min_copies, " copies"));
+                     Before(AreUnwritable(c.affected),
+                            absl::StrCat("writes to ", c.Chains(count),
+                                         " wait: they have fewer than ", min_copies, " copies")));
     ExplainLack(c, health.missing_disks,
                 draft.Until("enough mirrors serve, or the template asks for fewer"));
     draft.Remedy("allow writes with fewer copies",
                  {"storpoolctl template NAME update minCopies 1"});
   }
   if (health.last_copies > 0 && c.leader.state().records().lines_on.contains(c.table.id())) {
-    ExplainLack(
-        c, health.missing_disks,
-        findings
-            .Add(Finding::CRITICAL, "last-copy", c.subject(),
-                 absl::StrCat(c.Chains(health.last_copies), " have only one copy: they lack disks ",
-                              absl::StrJoin(health.missing_disks, ", ")))
-            .Until("another mirror serves"));
+    ExplainLack(c, health.missing_disks,
+                findings
+                    .Add(Finding::CRITICAL, "last-copy", c.subject(),
+                         Before(HaveLastCopy(c.affected),
+                                absl::StrCat(c.Chains(health.last_copies),
+                                             " have only one copy: they lack disks ",
+                                             absl::StrJoin(health.missing_disks, ", "))))
+                    .Until("another mirror serves"));
   }
 }
 
@@ -212,8 +281,9 @@ std::string TimeToRedundancy(const TableCase& c) {
 }
 
 void AddSyncing(const TableCase& c, Findings& findings) {
-  FindingDraft draft = findings.Add(Finding::DEGRADED, "chains-syncing", c.subject(),
-                                    c.Chains(c.health.syncing) + " are syncing");
+  FindingDraft draft =
+      findings.Add(Finding::DEGRADED, "chains-syncing", c.subject(),
+                   Before(AreDegraded(c.affected), c.Chains(c.health.syncing) + " are syncing"));
   draft.Because("a mirror has returned and is receiving the writes that it missed")
       .Until(absl::StrCat("the resync completes; about ", FormatSize(c.health.syncing_bytes),
                           " are left", TimeToRedundancy(c)))
@@ -241,15 +311,18 @@ void AddOthers(const TableCase& c, Findings& findings) {
               findings
                   .Add(Finding::DEGRADED, LacksPlace(c) ? "no-place-for-mirror" : "chains-degraded",
                        c.subject(),
-                       absl::StrCat(c.Chains(count), " lack a mirror",
-                                    disks.empty() ? "" : ": disks " + disks))
+                       Before(AreDegraded(c.affected),
+                              absl::StrCat(c.Chains(count), " lack a mirror",
+                                           disks.empty() ? "" : ": disks " + disks)))
                   .Until("the mirror is back, or has been rebuilt on another disk"));
 }
 
 }  // namespace
 
-ChainFindings OfChains(const metadata::Leader& leader, const Findings& causes, Instant now,
+ChainFindings OfChains(const WhatIf& what_if, const Findings& causes, Instant now,
                        StatusAnswer& answer) {
+  const metadata::Leader& leader = what_if.view().leader;
+  Affected all;
   ChainFindings findings;
   std::map<uint32_t, uint32_t> min_copies = metadata::MinCopiesOfTables(leader.state());
   std::vector<std::pair<const Table*, TableHealth>> tables;
@@ -267,10 +340,16 @@ ChainFindings OfChains(const metadata::Leader& leader, const Findings& causes, I
     answer.set_chains_degraded(answer.chains_degraded() + health.degraded);
     answer.set_chains_syncing(answer.chains_syncing() + health.syncing);
     answer.set_chains_down(answer.chains_down() + health.down);
-    const TableCase one{leader, causes, *table, health, now};
+    TableCase one{what_if, leader, causes, *table, health, now};
+    one.affected = AffectedOf(one, min_copies[table->id()]);
     AddDangers(one, min_copies[table->id()], findings.dangers);
     AddOthers(one, findings.others);
+    all.down.merge(one.affected.down);
+    all.unwritable.merge(one.affected.unwritable);
+    all.last_copy.merge(one.affected.last_copy);
+    all.degraded.merge(one.affected.degraded);
   }
+  findings.effect = EffectOf(std::move(all));
   return findings;
 }
 

@@ -1,6 +1,8 @@
 // Findings about mirrors that would fail together. New tables have no such mirrors, but fault sets
 // can be named later, and drives can be moved between nodes.
 
+#include <algorithm>
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -8,37 +10,21 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/health/disk_health.h"
-#include "lib/health/findings.h"
+#include "lib/health/what_if.h"
 #include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/chains/placing.h"
 
 namespace storpool::health {
 namespace {
 
-// The chains of a table that have all their mirrors, but in too few fault sets.
-struct Crowding {
-  uint32_t chains = 0;
-  bool is_moving = false;
-  std::set<std::string> fault_sets;  // with several mirrors of a chain
-};
-
-Crowding CrowdingOf(const metadata::State& state, const Table& table) {
+std::map<std::string, metadata::NodeSet> FaultSetsOf(const metadata::State& state) {
   const metadata::Sites sites(state.records());
-  Crowding crowding;
-  for (const uint32_t chain : state.ChainsOfTable(table.id())) {
-    const metadata::ChainRecord& record = *state.FindChain(chain);
-    const std::vector<ChainMember> mirrors = metadata::ServingMembers(record.config().named());
-    std::set<std::string> used, shared;
-    for (const ChainMember& mirror : mirrors) {
-      const auto [fault_set, is_first] = used.insert(FaultSetOfDisk(mirror.disk(), state, sites));
-      if (!is_first) shared.insert(*fault_set);
-    }
-    if (mirrors.size() < table.replication() || used.size() >= table.replication()) continue;
-    ++crowding.chains;
-    crowding.is_moving = crowding.is_moving || metadata::IsMoving(record);
-    crowding.fault_sets.merge(shared);
+  std::map<std::string, metadata::NodeSet> fault_sets;
+  for (const auto& [id, record] : state.disks()) {
+    fault_sets[FaultSetOfDisk(record.disk().id(), state, sites)] |=
+        metadata::OnlyNode(record.disk().node());
   }
-  return crowding;
+  return fault_sets;
 }
 
 void RemedyByFaultSet(const Table& table, FindingDraft& draft) {
@@ -83,25 +69,31 @@ bool AddTooFewDomains(const metadata::State& state, const Table& table, Findings
 
 }  // namespace
 
-Findings OfFaultSets(const metadata::Leader& leader) {
+Findings OfFaultSets(const WhatIf& what_if) {
+  const metadata::Leader& leader = what_if.view().leader;
   const metadata::State& state = leader.state();
+  const std::map<std::string, metadata::NodeSet> fault_sets = FaultSetsOf(state);
   Findings findings;
   for (const auto& [id, table] : state.tables()) {
     if (AddTooFewDomains(state, table, findings)) continue;
-    const Crowding crowding = CrowdingOf(state, table);
-    if (crowding.chains == 0) continue;
+    const WhatIf::Exposure crowding = what_if.ExposureOf(table.id(), metadata::Copies::kCurrent,
+                                                         fault_sets, table.replication() - 1);
+    if (crowding.chains.empty()) continue;
+    const bool is_moving = std::ranges::any_of(crowding.chains, [&](uint32_t chain) {
+      return metadata::IsMoving(*state.FindChain(chain));
+    });
     const std::string subject = metadata::NameOfTable(state, table);
     FindingDraft draft = findings.Add(
         Finding::DEGRADED, "mirrors-share-fault-set", subject,
-        absl::StrCat(crowding.chains, " chains of ", subject, " have several mirrors in ",
-                     absl::StrJoin(crowding.fault_sets, ", ")));
+        absl::StrCat(crowding.chains.size(), " chains of ", subject, " have several mirrors in ",
+                     absl::StrJoin(crowding.domains, ", ")));
     draft
         .Because(
             "a host joined, a fault set was changed or a drive was moved after the data was placed")
         .Until("the mirrors of each chain are in different fault sets");
     if (state.cluster().relocator_off()) {
       draft.Remedy("let the relocator move them", {"storpoolctl relocator on"});
-    } else if (crowding.is_moving || leader.live().relocation_blocked().empty()) {
+    } else if (is_moving || leader.live().relocation_blocked().empty()) {
       draft.Remedy("wait; this command shows the time left",
                    {Do::WAIT, "storpoolctl governor status"});
     } else {

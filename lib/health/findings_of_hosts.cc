@@ -26,9 +26,20 @@ std::string HostToRemedy(const Finding& finding) {
   return finding.remedies(0).host();
 }
 
+bool IsOfCut(const Finding& node) {
+  return node.remedies(0).steps(0).action() == Do::REPAIR_NETWORK;
+}
+
 // `node` is its "node-down"; `secret` its "secret-missed", or nullptr.
 Finding HostDown(const Machines& machines, const Finding& node, const Finding* secret) {
   const std::string &name = node.host(), subject = "host " + name;
+  if (IsOfCut(node)) {
+    Finding finding = node;
+    finding.set_kind("host-down");
+    finding.set_subject(subject);
+    finding.set_text(name + " is cut off from the metadata leader: check the network between them");
+    return finding;
+  }
   uint32_t id = 0;
   for (const auto& [key, one] : machines.leader().state().nodes()) {
     if (Subject("node", key) == node.subject()) id = one.id();
@@ -99,9 +110,11 @@ Findings WithDownHosts(const Machines& machines, const Hosts& hosts, const Findi
   std::map<std::string, const Finding*> down, without_secret;  // by host
   for (const Finding& finding : findings.all()) {
     const auto host = hosts.find(finding.host());
-    if (host == hosts.end() || !IsWholeHostDown(host->second)) continue;
+    if (host == hosts.end()) continue;
     // A new leader has yet to hear from hosts that are up.
-    if (finding.kind() == "node-down") down.emplace(host->first, &finding);
+    const bool is_of_node = finding.kind() == "node-down";
+    if (!IsWholeHostDown(host->second) && !(is_of_node && IsOfCut(finding))) continue;
+    if (is_of_node) down.emplace(host->first, &finding);
     if (finding.kind() == "secret-missed") without_secret[host->first] = &finding;
   }
   std::set<std::string> added;
@@ -111,6 +124,10 @@ Findings WithDownHosts(const Machines& machines, const Hosts& hosts, const Findi
       if (added.insert(name).second)
         grouped.Append(HostDown(machines, *down[name], without_secret[name]));
       finding.set_detail_of("host " + name);
+      if (finding.kind() == "client-down" && IsOfCut(*down[name])) {
+        finding.set_text(absl::StrCat(finding.subject(), " is cut off (host ", name, ")"));
+        finding.mutable_remedies(0)->CopyFrom(down[name]->remedies(0));
+      }
     }
     grouped.Append(std::move(finding));
   }

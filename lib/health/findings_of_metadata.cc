@@ -27,6 +27,13 @@ void AddMissingVotes(const MetadataStatusAnswer& status, Findings& findings) {
   const int configured =
       std::max(status.etcd_size(), status.etcd_is_own() ? status.daemons_size() : 0);
   if (status.etcd().empty() || votes >= configured) return;
+  if (std::ranges::any_of(status.daemons(), &MetadataStatusAnswer::Daemon::restarts_member)) {
+    findings.Add(Finding::NOTE, "metadata-restart", "metadata", status.outlook())
+        .Because("the members take up the certificates of a changed cluster secret")
+        .Until("each has restarted, within seconds; changes may wait meanwhile")
+        .Remedy("wait", {Do::WAIT});
+    return;
+  }
   FindingDraft draft = findings.Add(
       Finding::DEGRADED, "metadata-votes", "metadata",
       absl::StrCat("only ", votes, " of ", configured, " etcd members vote: ", status.outlook()));
@@ -36,12 +43,16 @@ void AddMissingVotes(const MetadataStatusAnswer& status, Findings& findings) {
     std::string why = WhyNoVote(status, daemon);
     if (why.empty()) continue;
     causes.push_back(std::move(why));
+    if (daemon.runs() && !daemon.unreached().empty()) {
+      draft.Remedy("fix the network between the metadata hosts", {Do::REPAIR_NETWORK},
+                   "metadata daemon " + daemon.address());
+      continue;
+    }
     draft
         .Remedy("fix the cause and restart the daemon; see {}",
                 {{Do::READ_LOG, {remedy::kMetadata}}, {Do::RESTART, {remedy::kMetadata}}},
                 "metadata daemon " + daemon.address())
-        .Remedy("if its host is permanently lost, remove the daemon",
-                {{"storpoolctl metadata remove $0 force", daemon.name()}});
+        .Remedy(RemedyForLostDaemon(daemon));
   }
   if (causes.empty()) {
     causes.emplace_back("an etcd member is down, cut off, or catching up");

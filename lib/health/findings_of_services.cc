@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/base/size.h"
-#include "lib/health/findings.h"
+#include "lib/health/what_if.h"
 #include "lib/metadata/state/chains/maintenance.h"
 #include "lib/metadata/state/restore/jumps.h"
 
@@ -26,8 +26,28 @@ std::string WhyNodeIsDown(const metadata::LiveView& live, uint32_t node) {
          "unreachable";
 }
 
-void AddNodeDown(const metadata::Leader& leader, uint32_t node, const std::vector<uint32_t>& disks,
+void AddNodeCutOff(const HostsView& view, uint32_t node, int64_t since, const std::string& ends,
+                   Findings& findings) {
+  const std::string subject = Subject("node", node);
+  const auto leader =
+      std::ranges::find_if(view.metadata.daemons(), &MetadataStatusAnswer::Daemon::leads);
+  const std::string there =
+      leader == view.metadata.daemons().end() ? "metadata" : NameOfDaemon(*leader);
+  findings
+      .Add(Finding::DEGRADED, "node-down", subject,
+           absl::StrCat(subject, " is cut off: it does not reach ", there))
+      .Because(absl::StrCat("other hosts hear it, but the link between it and ", there,
+                            ", where metadata leads, is broken"))
+      .Until(ends)
+      .Since(since)
+      .Remedy("fix the network between them (firewall, routes, MTU, cables); this command tests it",
+              {Do::REPAIR_NETWORK, "storpoolctl doctor"}, subject)
+      .Remedy("if the network works, see {}", {{Do::READ_LOG, {remedy::kNode}}}, subject);
+}
+
+void AddNodeDown(const HostsView& view, uint32_t node, const std::vector<uint32_t>& disks,
                  Instant now, Findings& findings) {
+  const metadata::Leader& leader = view.leader;
   const std::string subject = Subject("node", node);
   const Maintenance* maintenance = metadata::MaintenanceOf(leader.state(), node);
   Steps forget;
@@ -37,12 +57,16 @@ void AddNodeDown(const metadata::Leader& leader, uint32_t node, const std::vecto
     since = std::max(since, leader.state().FindDisk(disk)->down_since_seconds());
   }
   forget.push_back({"storpoolctl service node $0 forget", node});
+  const std::string ends = "the node is back; " + WhenRebuilt(leader, disks.front(), now);
+  if (maintenance == nullptr && IsCutOff(view, node, now)) {
+    return AddNodeCutOff(view, node, since, ends, findings);
+  }
   findings
       .Add(Finding::DEGRADED, "node-down", subject,
            subject + (maintenance != nullptr ? " is down for maintenance"
                                              : " is down: start it, or check its log"))
       .Because(WhyNodeIsDown(leader.live(), node))
-      .Until("the node is back; " + WhenRebuilt(leader, disks.front(), now))
+      .Until(ends)
       .Since(since)
       .Remedy(absl::StrCat("restart it; if that fails, see {}", OldMetadataCaution(leader, node)),
               {{Do::RESTART, {remedy::kNode}}, {Do::READ_LOG, {remedy::kNode}}}, subject)
@@ -110,7 +134,8 @@ const char* OldMetadataCaution(const metadata::Leader& leader, uint32_t node) {
 }
 
 // A node without disks, or a client without attachments, that is down is missed by nobody.
-Findings OfNodes(const metadata::Leader& leader, Instant now, StatusAnswer& answer) {
+Findings OfNodes(const HostsView& view, Instant now, StatusAnswer& answer) {
+  const metadata::Leader& leader = view.leader;
   std::map<uint32_t, std::vector<uint32_t>> disks;
   for (const auto& [id, record] : leader.state().disks())
     disks[record.disk().node()].push_back(record.disk().id());
@@ -121,7 +146,7 @@ Findings OfNodes(const metadata::Leader& leader, Instant now, StatusAnswer& answ
     answer.set_nodes(answer.nodes() + 1);
     answer.set_nodes_up(answer.nodes_up() + node.up());
     if (kept_out.contains(node.id())) continue;
-    if (!node.up()) AddNodeDown(leader, node.id(), disks[node.id()], now, findings);
+    if (!node.up()) AddNodeDown(view, node.id(), disks[node.id()], now, findings);
     if (node.up() && disks.contains(node.id()))
       AddNodeSilent(leader.live().node(node.id()), node.id(), now, findings);
   }
@@ -238,10 +263,14 @@ Findings OfRestoration(const metadata::Leader& leader) {
   const auto& nodes = cluster.restore_waits_for();
   const auto absent =
       std::ranges::find_if(nodes, [&](uint32_t node) { return !leader.live().node(node).up; });
+  std::vector<uint32_t> awaited(nodes.begin(), nodes.end());
+  if (absent != nodes.end()) {  // Nobody should forget one that is there.
+    std::erase_if(awaited, [&](uint32_t node) { return leader.live().node(node).up; });
+  }
   FindingDraft draft = findings.Add(
       Finding::CRITICAL, "restoring", "metadata",
       absl::StrCat(cluster.restored_version() == 0 ? "restored from a backup" : "in restore mode",
-                   ": waits for node ", absl::StrJoin(nodes, ", "),
+                   ": waits for node ", absl::StrJoin(awaited, ", "),
                    " to register; use 'service node ID forget' if a node is permanently lost"));
   draft
       .Because(

@@ -9,7 +9,8 @@
 #include "absl/strings/str_join.h"
 #include "lib/health/metadata_roles.h"
 #include "lib/health/sites.h"
-#include "lib/metadata/leader/live/site_cuts.h"
+#include "lib/metadata/leader/live/serving_group.h"
+#include "lib/metadata/state/chains/accepted_risks.h"
 #include "lib/metadata/state/chains/maintenance.h"
 #include "lib/metadata/state/chains/placing.h"
 #include "lib/metadata/state/chains/recovery.h"
@@ -19,14 +20,11 @@
 namespace storpool::health {
 namespace {
 
+using NodesBySite = std::map<std::string, metadata::NodeSet>;
+
 constexpr char kMoveGuests[] =
     "to run its guests in another site meanwhile, take their volumes from it";
 constexpr char kDetachByForce[] = "storpoolctl detach volume VOLUME all force yes";
-
-std::string SiteOfDisk(const metadata::State& state, const metadata::Sites& sites, uint32_t disk) {
-  const metadata::DiskRecord* record = state.FindDisk(disk);
-  return record == nullptr ? "" : sites.OfNode(record->disk().node());
-}
 
 void AddLostSites(const HostsView& view, const metadata::Sites& sites, const Capacity& capacity,
                   Findings& findings) {
@@ -39,16 +37,22 @@ void AddLostSites(const HostsView& view, const metadata::Sites& sites, const Cap
     for (const std::string& host : info.hosts()) {
       removals.push_back({"storpoolctl host $0 remove force noWait", host});
     }
-    findings.Add(Finding::DEGRADED, "site-down", site, site + " is down or cut off")
+    const bool is_cut_off = std::ranges::any_of(view.metadata.daemons(), [&](const auto& daemon) {
+      return sites.OfHost(daemon.host()) == site && IsCutFromLeader(view.metadata, daemon);
+    });
+    findings
+        .Add(Finding::DEGRADED, "site-down", site,
+             site + (is_cut_off ? " is cut off" : " is down or cut off"))
         .Because(
             absl::StrCat("metadata hears none of its hosts: ", absl::StrJoin(info.hosts(), ", ")))
         .Until("its hosts are back; their copies then catch up by themselves")
-        .Remedy("restore its power or its network", {Do::REPAIR_HOST, Do::REPAIR_NETWORK})
+        .Remedy(is_cut_off ? "repair the network between the sites"
+                           : "restore its power or its network",
+                is_cut_off ? Steps{Do::REPAIR_NETWORK} : Steps{Do::REPAIR_HOST, Do::REPAIR_NETWORK})
         .Remedy(kMoveGuests, {kDetachByForce})
         .Remedy("if it is permanently lost, detach its volumes and remove all its hosts", removals);
   }
-  for (const auto& [site, other] :
-       metadata::CutOffSites(view.leader.state(), sites, view.leader.live())) {
+  for (const auto& [site, other] : metadata::CutOffSites(view.leader.state(), view.leader.live())) {
     findings
         .Add(Finding::DEGRADED, "site-cut-off", site,
              absl::StrCat(site, " does not reach ", other, ", and serves no volume meanwhile"))
@@ -113,20 +117,12 @@ void AddSiteWithQuorum(const HostsView& view, const Hosts& hosts, const metadata
 }
 
 // Chains that have all their copies, but in too few sites.
-void AddCrowdedChains(const metadata::Leader& leader, const metadata::Sites& sites,
-                      const Table& table, uint32_t wanted, Findings& findings) {
+void AddCrowdedChains(const WhatIf& what_if, const NodesBySite& sites, const Table& table,
+                      uint32_t wanted, Findings& findings) {
+  const metadata::Leader& leader = what_if.view().leader;
   const metadata::State& state = leader.state();
-  uint32_t chains = 0;
-  for (const uint32_t chain : state.ChainsOfTable(table.id())) {
-    std::set<std::string> used;
-    uint32_t copies = 0;
-    for (const ChainMember& member : metadata::LastOpened(*state.FindChain(chain)).members()) {
-      if (member.role() != CHAIN_ROLE_SERVING) continue;
-      used.insert(SiteOfDisk(state, sites, member.disk()));
-      ++copies;
-    }
-    chains += copies >= table.replication() && used.size() < wanted;
-  }
+  const size_t chains =
+      what_if.ExposureOf(table.id(), metadata::Copies::kCurrent, sites, wanted - 1).chains.size();
   if (chains == 0) return;
   const std::string subject = metadata::NameOfTable(state, table);
   FindingDraft draft =
@@ -146,17 +142,27 @@ void AddCrowdedChains(const metadata::Leader& leader, const metadata::Sites& sit
   }
 }
 
-void AddTablesOfSites(const metadata::Leader& leader, const metadata::Sites& sites,
-                      Findings& findings) {
+void AddTablesOfSites(const WhatIf& what_if, const metadata::Sites& sites, Findings& findings) {
+  const metadata::Leader& leader = what_if.view().leader;
   const metadata::State& state = leader.state();
+  NodesBySite nodes;
+  for (const auto& [id, node] : state.nodes()) {
+    const std::string site = sites.OfNode(node.id());
+    if (!site.empty()) nodes[site] |= metadata::OnlyNode(node.id());
+  }
   std::map<uint32_t, uint32_t> min_copies = metadata::MinCopiesOfTables(state);
   for (const auto& [id, table] : state.tables()) {
     const absl::StatusOr<placement::Policy> policy = metadata::PolicyOf(state, table);
     if (!policy.ok() || policy->sites < 2) continue;
-    AddCrowdedChains(leader, sites, table, policy->sites, findings);
+    AddCrowdedChains(what_if, nodes, table, policy->sites, findings);
     const Template* own = state.records().templates.Find(table.template_id());
     const uint32_t needed = std::max(min_copies[table.id()], own ? own->min_copies() : 0);
-    if (needed < policy->sites) continue;
+    const uint32_t least = std::min(needed, table.replication());
+    const AcceptedRisk accepted = metadata::AcceptedRiskOf(table, needed);
+    if (least < policy->sites || accepted.host() || accepted.site() ||
+        what_if.ExposureOf(table.id(), metadata::Copies::kPlanned, nodes, least).chains.empty()) {
+      continue;
+    }
     const std::string subject = metadata::NameOfTable(state, table);
     findings
         .Add(Finding::WARNING, "site-loss-stops-writes", subject,
@@ -175,7 +181,8 @@ void AddTablesOfSites(const metadata::Leader& leader, const metadata::Sites& sit
 
 }  // namespace
 
-Findings OfSites(const HostsView& view, const Hosts& hosts, const Capacity& capacity) {
+Findings OfSites(const WhatIf& what_if, const Hosts& hosts, const Capacity& capacity) {
+  const HostsView& view = what_if.view();
   const metadata::Records& records = view.leader.state().records();
   const metadata::Sites sites(records);
   Findings findings;
@@ -183,7 +190,7 @@ Findings OfSites(const HostsView& view, const Hosts& hosts, const Capacity& capa
   if (sites.empty()) return findings;
   AddLostSites(view, sites, capacity, findings);
   AddSiteWithQuorum(view, hosts, sites, findings);
-  AddTablesOfSites(view.leader, sites, findings);
+  AddTablesOfSites(what_if, sites, findings);
   return findings;
 }
 

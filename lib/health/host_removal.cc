@@ -11,6 +11,7 @@
 #include "lib/health/hosts.h"
 #include "lib/health/metadata_health.h"
 #include "lib/health/metadata_roles.h"
+#include "lib/health/voting.h"
 #include "lib/metadata/leader/live/mirror_state.h"
 #include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/chains/placing.h"
@@ -30,7 +31,7 @@ struct Handover {
   const MetadataStatusAnswer::Daemon* leaving = nullptr;
   int staying = 0;          // on hosts that are not being removed
   int staying_to_lead = 0;  // of those, without a witness
-  int voting = 0;           // of those
+  int voting = 0;           // of those, that would agree on a leader
   int needed = 0;
 };
 
@@ -45,11 +46,15 @@ Handover HandoverOf(const HostsView& view, const Host& host) {
     if (metadata::StateOfHost(view.leader.state(), name) != Host::ACTIVE) continue;
     ++handover.staying;
     handover.staying_to_lead += !daemon.witness();
-    const bool votes = std::ranges::any_of(view.metadata.etcd(), [&](const auto& member) {
-      return member.name() == daemon.name() && Votes(member);
-    });
-    handover.voting += daemon.runs() && (votes || !view.metadata.etcd_is_own());
   }
+  Voting after(view.metadata);
+  after.Remove([&](const Voting::Part& part) {
+    if (part.daemon == nullptr) return false;
+    const std::string name = HostOfDaemon(view, *part.daemon);
+    return name == host.name() || metadata::StateOfHost(view.leader.state(), name) != Host::ACTIVE;
+  });
+  const auto leaders = static_cast<int>(after.Leaders().size());
+  handover.voting = leaders > 0 && view.metadata.etcd_is_own() ? after.Votes() : leaders;
   return handover;
 }
 

@@ -15,6 +15,7 @@ using Daemon = MetadataStatusAnswer::Daemon;
 using Member = MetadataStatusAnswer::EtcdMember;
 
 constexpr uint64_t kStalledAfterMs = 10'000;
+constexpr uint64_t kFarBehindCommands = 1000;
 constexpr uint64_t kLowSpaceBytes = 1 << 30;
 constexpr uint64_t kReservedSpaceBytes = 256 << 20;  // a new log file each for RocksDB and etcd
 
@@ -36,22 +37,52 @@ bool Votes(const Member& member) {
   return member.answers() && !member.lacks_majority() && !member.learner();
 }
 
+bool CanTakeOver(const Daemon& daemon) {
+  return daemon.runs() && daemon.commands_behind() < kFarBehindCommands;
+}
+
+bool HasEtcdAlarm(const MetadataStatusAnswer& status, const std::string& alarm) {
+  return std::ranges::any_of(status.etcd(), [&alarm](const Member& member) {
+    return std::ranges::count(member.alarms(), alarm) > 0;
+  });
+}
+
 int64_t QuorumOf(const MetadataStatusAnswer& status) {
   return std::ranges::count(status.etcd(), false, &Member::learner) / 2 + 1;
+}
+
+std::string DaemonAt(const Daemon& daemon) {
+  return (daemon.witness() ? "the witness's metadata daemon at " : "the metadata daemon at ") +
+         daemon.address();
+}
+
+Finding::Remedy RemedyForLostDaemon(const Daemon& daemon) {
+  if (!daemon.witness()) {
+    return remedy::Make("if its host is permanently lost, remove the daemon",
+                        {{"storpoolctl metadata remove $0 force", daemon.name()}});
+  }
+  return remedy::Make(
+      "if the witness is permanently lost, remove it, and join another with the last command's "
+      "help",
+      {{"storpoolctl host $0 remove force", daemon.host()}, "storpoolctl cluster token"});
 }
 
 std::string WhyNoVote(const MetadataStatusAnswer& status, const Daemon& daemon) {
   const auto& members = status.etcd();
   const bool are_known = !members.empty() && std::ranges::count(members, "", &Member::name) == 0;
-  if (!status.etcd_is_own() || !are_known) return "";
+  if (!status.etcd_is_own() || !are_known ||
+      std::ranges::any_of(status.daemons(), &Daemon::restarts_member)) {
+    return "";
+  }
   const auto member = std::ranges::find(members, daemon.name(), &Member::name);
   if (member != members.end() && Votes(*member)) return "";
   const auto because = [&daemon](const std::string& why) {
-    return absl::StrCat("the metadata daemon at ", daemon.address(), " has no vote in etcd: ", why);
+    return absl::StrCat(DaemonAt(daemon), " has no vote in etcd: ", why);
   };
   if (!daemon.runs()) return because("it is down");
   if (!daemon.member_error().empty()) return because(daemon.member_error());
   if (member == members.end()) return because("its member has not joined");
+  if (!daemon.unreached().empty()) return because("a link to it is broken");
   if (!member->answers()) return because("its member does not answer");
   return because(member->learner() ? "its member is catching up" : "its member reaches no quorum");
 }
@@ -165,14 +196,15 @@ void AddWarning(const MetadataWarning& warning, MetadataStatusAnswer& status) {
   status.add_warnings(warning.text);
   Finding& finding = *status.add_findings();
   finding.set_severity(Finding::WARNING);
-  finding.set_kind("metadata");
-  finding.set_subject("metadata");
+  finding.set_kind(warning.kind);
+  finding.set_subject(warning.subject);
   finding.set_text(warning.text);
   finding.set_cause(warning.cause);
   finding.set_ends(warning.ends);
   *finding.add_remedies() =
       remedy::Make(warning.remedy, warning.steps,
                    warning.daemon.empty() ? "" : "metadata daemon " + warning.daemon);
+  finding.mutable_remedies()->Add(warning.other_remedies.begin(), warning.other_remedies.end());
 }
 
 void AddShareWarning(const std::string& folder, MetadataStatusAnswer& status) {

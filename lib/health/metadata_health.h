@@ -13,8 +13,14 @@
 namespace storpool::health {
 
 bool Votes(const MetadataStatusAnswer::EtcdMember& member);
+// It runs, and is not far behind the log.
+bool CanTakeOver(const MetadataStatusAnswer::Daemon& daemon);
+bool HasEtcdAlarm(const MetadataStatusAnswer& status, const std::string& alarm);
 // The number of votes that etcd needs.
 int64_t QuorumOf(const MetadataStatusAnswer& status);
+// "the metadata daemon at ADDRESS"; it names a witness as such.
+std::string DaemonAt(const MetadataStatusAnswer::Daemon& daemon);
+Finding::Remedy RemedyForLostDaemon(const MetadataStatusAnswer::Daemon& daemon);
 // A sentence if this daemon should contribute a vote and does not; else empty.
 std::string WhyNoVote(const MetadataStatusAnswer& status,
                       const MetadataStatusAnswer::Daemon& daemon);
@@ -46,6 +52,8 @@ struct MetadataWarning {
   std::string text, cause, ends, remedy;
   remedy::Steps steps = {};
   std::string daemon = "";  // its address
+  std::string kind = "metadata", subject = "metadata";
+  std::vector<Finding::Remedy> other_remedies = {};
 };
 void AddWarning(const MetadataWarning& warning, MetadataStatusAnswer& status);
 // The only daemon has been restored into `folder`, in place of several.

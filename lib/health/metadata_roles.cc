@@ -4,6 +4,7 @@
 #include <map>
 
 #include "lib/health/metadata_health.h"
+#include "lib/health/voting.h"
 #include "lib/metadata/state/cluster/hosts.h"
 #include "lib/metadata/state/cluster/sites.h"
 
@@ -89,7 +90,12 @@ std::string SiteWithQuorum(const HostsView& view) {
   std::string worst;
   int most = 0;
   for (const auto& [site, count] : daemons) {
-    if (site.empty() || count * 2 < view.metadata.daemons_size() || count <= most) continue;
+    const auto is_there = [&, &site = site](const Voting::Part& part) {
+      return part.daemon != nullptr && sites.OfHost(HostOfDaemon(view, *part.daemon)) == site;
+    };
+    if (site.empty() || count <= most || Voting::Intact(view.metadata).Lose(is_there).Continues()) {
+      continue;
+    }
     worst = site;
     most = count;
   }

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "lib/metadata/leader/live/site_cuts.h"
+#include "lib/metadata/leader/live/serving_group.h"
 #include "lib/metadata/state/cluster/sites.h"
 
 namespace storpool::health {
@@ -34,7 +34,7 @@ void AddSites(const HostsView& view, const Hosts& hosts, Capacity& capacity) {
   }
   if (infos.empty()) return;
   const metadata::Sites sites(state.records());
-  const auto cut_off = metadata::CutOffSites(state, sites, view.leader.live());
+  const auto cut_off = metadata::CutOffSites(state, view.leader.live());
   for (auto& [name, info] : infos) {
     info.set_name(name);
     if (info.status() != SiteInfo::DOWN && cut_off.contains(sites.OfHost(info.hosts(0)))) {

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "lib/health/findings.h"
-#include "lib/health/hosts.h"
+#include "lib/health/what_if.h"
 
 namespace storpool::health {
 
@@ -11,6 +11,6 @@ namespace storpool::health {
 void AddSites(const HostsView& view, const Hosts& hosts, Capacity& capacity);
 
 // findings_of_sites.cc. `capacity` has its sites.
-Findings OfSites(const HostsView& view, const Hosts& hosts, const Capacity& capacity);
+Findings OfSites(const WhatIf& what_if, const Hosts& hosts, const Capacity& capacity);
 
 }  // namespace storpool::health

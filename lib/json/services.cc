@@ -64,6 +64,11 @@ Json JsonOf(const StatusAnswer& status) {
                {"chainsDown", status.chains_down()}};
   json["alarms"] = AlarmsOf(status);
   json["warnings"] = ArrayOf(status.warnings());
+  if (const Survival& survival = status.survival(); status.has_survival()) {
+    json["survives"] = {{"text", survival.text()},        {"anyDisk", survival.any_disk()},
+                        {"anyHost", survival.any_host()}, {"anyRack", survival.any_rack()},
+                        {"anySite", survival.any_site()}, {"except", ArrayOf(survival.except())}};
+  }
   json["unencryptedConnections"] = status.unencrypted_connections();
   return json;
 }

@@ -24,6 +24,9 @@ namespace {
 constexpr Duration kPauseAfterRefusal = Duration::Seconds(1);
 constexpr Duration kSilence = Duration::Seconds(1);
 constexpr int kSilencesMax = 2;
+// While the leader is in doubt, so many visits follow each other quickly.
+constexpr int kQuickVisits = 12;
+constexpr Duration kQuickVisitPause = Duration::Millis(250);
 // Between two visits, and the time that the connection of one may take.
 constexpr Duration kVisitPause = Duration::Seconds(2);
 
@@ -166,6 +169,7 @@ class ControlLink::Visitor final : private control::MetadataLink::Handler, priva
   Visitor(ControlLink& owner, const std::vector<std::string>& addresses)
       : owner_(owner), link_(owner.reactor_, *this, addresses, owner.key_) {
     link_.is_visitor_ = true;
+    link_.quick_visits_ = owner.is_in_doubt_ ? kQuickVisits : 0;
     link_.Start(this);
   }
   void SetAddresses(std::vector<std::string> addresses) {
@@ -182,6 +186,11 @@ class ControlLink::Visitor final : private control::MetadataLink::Handler, priva
     if (!message.has_side()) return;
     const auto report = owner_.history_.OnVisited(link_.next_.address, message.side());
     if (report) owner_.Send(*report);
+    if (!report && owner_.is_in_doubt_ && owner_.up_ &&
+        link_.next_.address != owner_.next_.address) {
+      owner_.search_.OnNamed(link_.next_.address);
+      owner_.Leave("another daemon leads");
+    }
     link_.Leave("it has answered");
   }
   void OnLinkDown(const absl::Status&) override {}
@@ -246,6 +255,10 @@ void ControlLink::Send(const ToMetadata& message) {
 void ControlLink::SendVisitor() {
   if (!may_visit_) return;
   std::vector<std::string> addresses = history_.AddressesToVisit(configured_);
+  if (is_in_doubt_) {
+    addresses = control::MergeAddresses(std::move(addresses), search_.addresses());
+    std::erase(addresses, next_.address);
+  }
   if (addresses.empty()) return visitor_.reset();
   if (visitor_ != nullptr) return visitor_->SetAddresses(std::move(addresses));
   visitor_ = std::make_unique<Visitor>(*this, addresses);
@@ -254,6 +267,11 @@ void ControlLink::SendVisitor() {
 void ControlLink::SearchOn() {
   next_ = search_.Next(reactor_.Now());
   if (is_visitor_) next_.pause = next_.connect_limit = kVisitPause;
+  if (quick_visits_ > 0) {
+    --quick_visits_;
+    next_.pause = kQuickVisitPause;
+    next_.connect_limit = kSilence;
+  }
   const bool rests = std::exchange(was_refused_, false);
   retry_.StartIn(rests ? std::max(next_.pause, kPauseAfterRefusal) : next_.pause);
 }
@@ -319,6 +337,11 @@ void ControlLink::OnMessage(uint64_t call, const FromMetadata& message) {
              absl::StrCat("a former leader of metadata answered at ", next_.address));
     return Leave("it is no longer the leader");
   }
+  if (message.has_alive() && message.alive().in_doubt() != is_in_doubt_) {
+    is_in_doubt_ = !is_in_doubt_;
+    visitor_.reset();
+    SendVisitor();
+  }
   if (message.has_registered()) {
     was_taken_in_ = true;
     if (verdict_ != nullptr) Warn(verdict_->Get().fault);
@@ -357,6 +380,10 @@ void ControlLink::OnDown(uint64_t call, const absl::Status& reason) {
   silence_.Stop();
   const absl::Status why = left_for_.empty() ? reason : absl::UnavailableError(left_for_);
   history_.OnLinkDown();
+  if (std::exchange(is_in_doubt_, false)) {
+    visitor_.reset();
+    SendVisitor();
+  }
   if (leads_) {
     search_.OnLost(reactor_.Now());
     log_.Log(env::LogLevel::kWarning, "metadata link",

@@ -5,7 +5,8 @@
 // A wrong certificate is a refusal for good only while nobody has taken this process in: one that
 // is at work goes on, and searches on.
 //
-// After a restore it also keeps visiting the addresses at which metadata has been (design 6.20).
+// After a restore it also keeps visiting the addresses at which metadata has been (design 6.20),
+// and while the leader is in doubt, the other daemons (6.19).
 #pragma once
 
 #include <cstdint>
@@ -78,6 +79,8 @@ class ControlLink final : public control::MetadataLink {
   control::FollowedHistory history_{options_.history, options_.on_history};
   std::unique_ptr<Visitor> visitor_;
   bool may_visit_ = false;
+  bool is_in_doubt_ = false;  // The leader says that another one may lead.
+  int quick_visits_ = 0;
   bool is_visitor_ = false;  // this is the link of another one's Visitor
   Handler* handler_ = nullptr;
   std::optional<env::HostSlot> host_slot_;  // from the first Register on

@@ -134,6 +134,17 @@ class TwoHostsTest(LoadedTest):
             self.run_all_rounds()
         else:
             self.lose(self.sites["a"], etcd="a")
+        self.assert_a_broken_link_to_the_witness_is_reported()
+
+    def assert_a_broken_link_to_the_witness_is_reported(self):
+        def survives(text):
+            return lambda: self.data("status")["survives"]["text"] == text
+        self.place_leaders("a", "a")
+        self.until("it survives any host", survives("any one host"))
+        with self.cut(self.sites["b"], self.sites[WITNESS], both_ways=True):
+            self.until("the link is named", lambda: "metadata-link" in dict(self.kinds()))
+            self.until("the leader is needed",
+                       survives(f"any one disk, but not host {self.sites['a'][0].name}"))
 
 
 class TwoSitesTest(LoadedTest):

@@ -22,7 +22,7 @@ ROLES = {
         KeyValueBuckets KeyValueRead MetadataStatus PlacementGroupList RelocatorDisks
         RelocatorStatus ServiceList SnapshotList SpaceList Status TaskList TemplateList
         VolumeDescribe VolumeInfo VolumeList VolumeStatus Watch TrafficList GovernorStatus
-        SettingsList MaintenanceStatus MaintenanceList RecoverStatus SnapshotChanges
+        SettingsList WhatIf MaintenanceStatus MaintenanceList RecoverStatus SnapshotChanges
         HostList ForgottenList TrashList SecurityStatus ProjectList""",
     "operate": """AlarmClear Attach AttachReconnect Detach IscsiChange KeyValueChange Reassign
         SnapshotCreate VolumeCreate VolumeDelete VolumeFreeze VolumeRebase VolumeRevert
@@ -32,6 +32,7 @@ ROLES = {
         ServiceForget TemplateCreate TemplateDelete TemplateUpdate TokenCreate TokenDelete
         TokenList DiskScrub DiskAdd DiskRemove DiskLocate SettingsUpdate MaintenanceSet TrashConfirm
         HostUpdate HostRemove HostForget ClusterShutdown HostEnroll JoinTokenCreate StandbyStatus
+        RiskAccept
         MaintenanceComplete ForgottenAdopt RollbackConfirm MetadataRescan Recover RecoverDiscard
         SecretRotate AccessEncrypt DiskProtect HostRevoke ProjectCreate ProjectUpdate ProjectDelete
         ProjectAssign""",

@@ -25,18 +25,21 @@ struct Quorum final : MetadataGroup {
     MetadataStatusAnswer::Daemon& daemon = *status.add_daemons();
     daemon.set_host(host);
     daemon.set_address(host + ":7480");
-    return *status.add_etcd();
+    MetadataStatusAnswer::EtcdMember& member = *status.add_etcd();
+    member.set_address(host + ":7488");
+    return member;
   }
   MetadataStatusAnswer status;
 };
 
 class SetupTest : public ApiTest {
  protected:
+  virtual uint32_t level() const { return model::kClusterLevelMax; }
   void SetUp() override {
     cluster.StartLeader();
     cluster.Init();
     metadata::Command command;
-    command.mutable_raise_cluster_level()->set_to(model::kClusterLevelMax);
+    command.mutable_raise_cluster_level()->set_to(level());
     ASSERT_TRUE(cluster.Do(command).ok());
     command.mutable_advance_policy();
     ASSERT_TRUE(cluster.Do(command).ok());

@@ -273,7 +273,7 @@ TEST_F(HostsTest, AHostThatIsDownIsOneFindingWithDetails) {
   cluster.client(2).Kill(/*refused=*/true);
   Run(2);
   const StatusAnswer status = *Call<StatusAnswer>(StatusRequest());
-  EXPECT_THAT(status.summary(), testing::EndsWith("; h4 is down"));
+  EXPECT_THAT(status.summary(), testing::EndsWith("; h4 is down; 1 volume has fewer copies"));
   EXPECT_EQ(FindingOf("node-down").detail_of(), "host h4");
   EXPECT_EQ(FindingOf("chains-degraded").detail_of(), "host h4");
 }

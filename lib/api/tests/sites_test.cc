@@ -239,6 +239,17 @@ TEST_F(ClusterSitesTest, ASilentSiteIsEjectedInTheOrdinaryTime) {
   cluster.Run(Duration::Seconds(4));
   EXPECT_FALSE(cluster.state().FindNode(3)->up() || cluster.state().FindNode(4)->up());
   EXPECT_THAT(Kinds(), Contains("site-down"));
+}
+
+// Before the lead can be handed over.
+class OlderSitesTest : public ClusterSitesTest {
+  uint32_t level() const override { return model::kHandoverLevel - 1; }
+};
+
+TEST_F(OlderSitesTest, TheSiteWithTheOnlyCopiesTakesTheLead) {
+  JoinInSites("xxyy");
+  for (const uint32_t node : {3, 4}) cluster.node(node).Kill(/*refused=*/false);
+  cluster.Run(Duration::Seconds(4));
   const metadata::Records& records = cluster.state().records();
   EXPECT_EQ(metadata::ClaimToLead(records, "a", "c"), env::LeadClaim::kAtOnce);
   EXPECT_EQ(metadata::ClaimToLead(records, "a", "b"), env::LeadClaim::kIfVacant);

@@ -51,7 +51,7 @@ TEST_F(StatusTest, TheStatusMissesOnlyWhoHasSomething) {
   EXPECT_EQ(missed->reasons(0), "client 1 is down: start it, or check its log");
 }
 
-TEST_F(StatusTest, TheSummaryNamesUnavailableDataFirst) {
+TEST_F(StatusTest, TheSummaryNamesTheCauseAndThenUnavailableData) {
   for (const uint32_t copies : {2, 1}) {
     TemplateCreateRequest create;
     create.set_name(copies == 1 ? "one" : "unused");
@@ -62,7 +62,8 @@ TEST_F(StatusTest, TheSummaryNamesUnavailableDataFirst) {
   cluster.Run(Duration::Seconds(5));
   cluster.node(1).Kill(true);
   cluster.Run(Duration::Seconds(5));
-  EXPECT_NE(Status()->summary().find("template one are down"), std::string::npos)
+  EXPECT_TRUE(Status()->summary().ends_with(
+      "; node 1 is down: start it, or check its log; 1 volume is down, 1 volume has fewer copies"))
       << Status()->summary();
   const StatusAnswer status = Status().value();
   EXPECT_EQ(std::ranges::count(status.findings(), "last-copy", &Finding::kind), 0);
@@ -215,20 +216,22 @@ TEST_F(StatusTest, TokensThatNoDiskCanVouchForAreCriticalUntilConfirmed) {
 TEST_F(StatusTest, TwoLostCopiesAreMoreThanOne) {
   cluster.node(1).Kill(true);
   cluster.Run(Duration::Seconds(1));
-  EXPECT_TRUE(HasReason("64 chains of template t lack a mirror: disks 10"));
+  EXPECT_TRUE(
+      HasReason("1 volume has fewer copies: 64 chains of template t lack a mirror: disks 10"));
   cluster.node(2).Kill(true);
   cluster.Run(Duration::Seconds(1));
-  ASSERT_GT(Status()->reasons_size(), 0);
-  EXPECT_EQ(Status()->reasons(0),
-            "64 chains of template t have only one copy: they lack disks 10, 20");
+  const std::string last_copy =
+      "1 volume is down to one copy: 64 chains of template t have only one copy: they lack disks "
+      "10, 20";
+  EXPECT_TRUE(HasReason(last_copy));
+  EXPECT_TRUE(Status()->summary().ends_with("; 1 volume is down to one copy"));
   EXPECT_EQ(Call<VolumeStatusAnswer>(VolumeStatusRequest())->volumes(0).reason(),
             "mirrors are missing: disks 10, 20; I/O continues; 64 chains have only one copy");
   // Also while one of them returns.
   cluster.node(2).promotes = false;
   cluster.node(2).Start();
   cluster.Run(Duration::Seconds(2));
-  EXPECT_EQ(Status()->reasons(0),
-            "64 chains of template t have only one copy: they lack disks 10, 20");
+  EXPECT_TRUE(HasReason(last_copy));
 }
 
 TEST_F(StatusTest, ANodeThatRunsWithoutItsDiskAnswers) {

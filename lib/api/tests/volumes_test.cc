@@ -242,7 +242,8 @@ TEST_F(VolumesTest, OnlyTheDisksThatAVolumeWaitsForAreDown) {
   EXPECT_EQ(disks(status().missing_disks()), (std::vector<uint32_t>{10, 20}));
   EXPECT_EQ(status().reason(), "64 chains wait for a disk that has all their data: 30");
   const auto whole = Call<StatusAnswer>(StatusRequest());
-  const std::string why = "64 chains of template t are down: they wait for disks 30";
+  const std::string why =
+      "1 volume is down: 64 chains of template t are down: they wait for disks 30";
   EXPECT_EQ(std::ranges::count(whole->reasons(), why), 1);
 }
 

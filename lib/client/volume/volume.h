@@ -30,7 +30,6 @@
 
 namespace storpool::client {
 
-// What all volumes of a client share. All outlive the volumes.
 // Of the calls that have ended since the last heartbeat.
 struct LongestCall {
   Duration took;
@@ -38,6 +37,7 @@ struct LongestCall {
   bool is_write = false;
 };
 
+// What all volumes of a client share. All outlive the volumes.
 struct VolumeContext {
   env::Reactor& reactor;
   const directory::Directory& directory;

@@ -46,7 +46,9 @@ function verdict() {
   if (failure) return ["critical", "Metadata does not answer", `The data below is stale. ${failure.message}`];
   if (!status) return ["", "Connecting to metadata", ""];
   const worst = state?.findings.find((finding) => finding.severity !== "note")?.severity ?? (status.healthy ? "good" : "degraded");
-  return [worst, `${access()?.project || status.clusterName} is ${status.healthy ? "" : "not "}healthy`, status.summary];
+  const survives = state?.status.survives?.text;
+  return [worst, `${access()?.project || status.clusterName} is ${status.healthy ? "" : "not "}healthy`,
+    status.summary + (survives ? `; survives the loss of: ${survives}` : "")];
 }
 
 function draw() {

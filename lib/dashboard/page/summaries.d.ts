@@ -19,7 +19,8 @@ interface ShownHost {
 }
 
 interface State {
-  status: {clusterName: string; healthy: boolean; summary: string; alarms: {time: number; from: string; text: string; count?: number; lastTime?: number}[]};
+  status: {clusterName: string; healthy: boolean; summary: string; survives?: {text: string};
+    alarms: {time: number; from: string; text: string; count?: number; lastTime?: number}[]};
   findings: ShownFinding[];
   samples: Sample[];
   capacity: {

@@ -49,11 +49,13 @@ absl::StatusOr<std::unique_ptr<EtcdHealth>> EtcdHealth::Make(Reactor& reactor,
                                                              const EtcdOptions& options) {
   auto members = MembersOf(options);
   if (!members.ok()) return members.status();
-  return std::unique_ptr<EtcdHealth>(new EtcdHealth(reactor, *std::move(members)));
+  return std::unique_ptr<EtcdHealth>(new EtcdHealth(reactor, options, *std::move(members)));
 }
 
-EtcdHealth::EtcdHealth(Reactor& reactor, std::vector<EtcdMember> members)
-    : members_(std::move(members)),
+EtcdHealth::EtcdHealth(Reactor& reactor, EtcdOptions options, std::vector<EtcdMember> members)
+    : reactor_(reactor),
+      options_(std::move(options)),
+      members_(std::move(members)),
       known_(members_.size()),
       questions_(reactor, kStatusTimeout),
       ask_(reactor, [this] { AskAll(); }) {
@@ -87,14 +89,29 @@ void EtcdHealth::AskAll() {
         [this](const grpc::Status& status, const etcd::MemberListResponse& answer) {
           if (status.ok()) OnMemberList(answer);
         });
+    ProbePeerPort(known_[i]);
   }
   ask_.StartIn(kAskEvery);
+}
+
+// Followers do not talk to each other, so nothing else shows that they could not elect a leader.
+// Some versions refuse the question there, which proves the link as well as an answer does. A bare
+// connection would leave a warning in the member's log.
+void EtcdHealth::ProbePeerPort(Known& member) {
+  for (const EtcdMember& port : member.peer_port) {
+    questions_.Ask<etcd::StatusResponse>(
+        port, "Maintenance/Status", etcd::StatusRequest(),
+        [&member](const grpc::Status& status, const etcd::StatusResponse&) {
+          member.health.peer_port_is_blocked = IsUnreachable(status);
+        });
+  }
 }
 
 void EtcdHealth::OnStatus(Known& member, const grpc::Status& status,
                           const etcd::StatusResponse& answer) {
   EtcdMemberHealth& health = member.health;
   member.asked = true;
+  if (!health.answers) health.answers_since = reactor_.Now();
   health.answers = !IsAway(status);
   health.leads = status.ok() && answer.leader() == answer.header().member_id();
   health.lacks_leader = status.ok() && answer.leader() == 0;
@@ -120,6 +137,12 @@ void EtcdHealth::OnMemberList(const etcd::MemberListResponse& answer) {
       if (known.id == member.id() || std::ranges::any_of(member.clienturls(), is_there)) {
         known.health.name = member.name();
         if (!known.health.answers) known.health.learner = member.islearner();
+        if (!options_.probes_peer_ports || !known.peer_port.empty() || member.peerurls().empty()) {
+          continue;
+        }
+        EtcdOptions port = options_;
+        port.endpoints = {member.peerurls(0).substr(member.peerurls(0).rfind('/') + 1)};
+        known.peer_port = MembersOf(port).value_or(std::vector<EtcdMember>());
       }
     }
   }

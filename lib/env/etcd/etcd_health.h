@@ -30,6 +30,8 @@ struct EtcdMemberHealth {
   std::string address;  // as in EtcdOptions
   std::string name;     // empty until some member has told it
   bool answers = false;
+  bool peer_port_is_blocked = false;  // from here, although it answers
+  Instant answers_since;
   bool leads = false;
   bool lacks_leader = false;  // it answers, and has no majority with it
   bool learner = false;
@@ -69,16 +71,20 @@ class EtcdHealth {
     EtcdMemberHealth health;
     uint64_t id = 0;  // 0: it has not answered yet
     bool asked = false;
+    std::vector<EtcdMember> peer_port;  // once its address is known
     EtcdProgress progress;
     bool was_apart = false;  // from most members, in the last round
   };
 
-  EtcdHealth(Reactor& reactor, std::vector<EtcdMember> members);
+  EtcdHealth(Reactor& reactor, EtcdOptions options, std::vector<EtcdMember> members);
+  void ProbePeerPort(Known& member);
   void AskAll();
   void CompareLogs();
   void OnStatus(Known& member, const grpc::Status& status, const etcd::StatusResponse& answer);
   void OnMemberList(const etcd::MemberListResponse& answer);
 
+  Reactor& reactor_;
+  const EtcdOptions options_;
   const std::vector<EtcdMember> members_;
   std::vector<Known> known_;  // one for each member
   EtcdQuestions questions_;

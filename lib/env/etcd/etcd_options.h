@@ -14,6 +14,7 @@ struct EtcdOptions {
   std::string authority_path;  // has signed the members' certificates
   std::string certificate_path;
   std::string key_path;
+  bool probes_peer_ports = false;  // EtcdHealth; the members accept this certificate there too
   // For one transaction at one member, connecting included. It grows while etcd is slow.
   Duration request_timeout = Duration::Millis(300);
 };

@@ -9,7 +9,7 @@
 #include "lib/api/admin_methods.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
-#include "lib/health/metadata_health.h"
+#include "lib/health/voting.h"
 
 namespace storpool::kubernetes {
 namespace {
@@ -30,14 +30,14 @@ bool LacksCopies(const StatusAnswer& status) {
   return status.chains_degraded() + status.chains_down() > 0;
 }
 
+// Whether metadata can spare this host as well as it could if nothing were wrong.
 bool OthersHaveMetadata(const MetadataStatusAnswer& metadata, std::string_view own) {
-  const std::string_view before_port = own.substr(0, own.rfind(':') + 1);
-  const auto is_own = [&](const auto& one) { return one.address().starts_with(before_port); };
-  return std::ranges::all_of(metadata.daemons(),
-                             [&](const auto& daemon) { return daemon.runs() || is_own(daemon); }) &&
-         std::ranges::all_of(metadata.etcd(), [&](const auto& member) {
-           return health::Votes(member) || is_own(member);
-         });
+  const auto is_own = [ip = own.substr(0, own.rfind(':'))](const health::Voting::Part& part) {
+    return part.ip == ip;
+  };
+  health::Voting now(metadata), intact = health::Voting::Intact(metadata);
+  return now.Lose(is_own).Leaders().size() >= intact.Lose(is_own).Leaders().size() &&
+         now.Votes() >= intact.Votes();
 }
 
 const Maintenance* FindMaintenance(const MaintenanceListAnswer& list, uint32_t node) {

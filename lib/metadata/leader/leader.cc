@@ -35,6 +35,7 @@ Leader::Leader(env::Reactor& reactor, Replica& replica, env::ReplicatedLog& log,
       history_guard_(context_, log.last_index()),
       registration_(context_, rollback_guard_, history_guard_,
                     [this](const PeerState& peer) { OnJoined(peer); }),
+      cut_watch_(context_, log),
       sole_writers_(context_, log),
       tick_(reactor, [this] { Tick(); }) {}
 
@@ -48,6 +49,7 @@ absl::Status Leader::Start() {
   const Instant now = reactor_.Now();
   SP_RETURN_IF_ERROR(expiry_.Start(now));
   live_.Start(reactor_.clock().WallSeconds());
+  cut_watch_.Start(now);
   ejection_.Start(now);
   disk_losses_.NoteMaintenance(Command());
   membership_.Start();
@@ -172,7 +174,10 @@ void Leader::Tick() {
   registration_.Tick(now);
   client_leases_.Tick(now);
   rollback_guard_.Tick(now);
-  if (rollback_guard_.halted_by() == nullptr) ejection_.Tick(now);
+  if (rollback_guard_.halted_by() == nullptr) {
+    cut_watch_.Tick(now);
+    ejection_.Tick(now);
+  }
   membership_.Tick(now);
   automatic_recovery_.Tick(now);
   policy_steps_.Tick(now);
@@ -195,6 +200,7 @@ void Leader::Tick() {
 void Leader::SendAlive(Instant now) {
   alive_at_ = now + options_.alive;
   FromMetadata message;
+  message.mutable_alive()->set_in_doubt(cut_watch_.may_be_deposed());
   for (const auto& [arrival, peer] : peers_.all()) {
     message.mutable_alive()->set_term(peer->term);
     if (peer->registered && host_orders_.NeedsSignsOfLife(*peer)) peer->link->Send(message);

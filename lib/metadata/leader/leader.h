@@ -23,6 +23,7 @@
 #include "lib/env/replicated_log.h"
 #include "lib/env/starvation.h"
 #include "lib/metadata/leader/chains/automatic_recovery.h"
+#include "lib/metadata/leader/chains/cut_watch.h"
 #include "lib/metadata/leader/chains/ejection.h"
 #include "lib/metadata/leader/chains/fences.h"
 #include "lib/metadata/leader/chains/horizon_orders.h"
@@ -191,7 +192,8 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   RestrictedPeers restricted_peers_{context_,
                                     [this](control::Peer* link) { OnLinkGone(link, false); }};
   // Chains.
-  Ejection ejection_{context_};
+  CutWatch cut_watch_;
+  Ejection ejection_{context_, cut_watch_};
   DiskLosses disk_losses_{context_};
   SlowOrders slow_orders_{context_};
   DriveOrders drive_orders_{context_};

@@ -1,4 +1,5 @@
-// SharedLog: work that waits until a beat has shown that this daemon still leads.
+// SharedLog: what travels with the beats. Work that waits until one has shown that this daemon
+// still leads, and offers of the lead.
 #include <algorithm>
 #include <iterator>
 #include <utility>
@@ -27,6 +28,16 @@ void SharedLog::RunCurrent(Instant asked_until) {
                              std::make_move_iterator(last));
   current_.erase(current_.begin(), last);
   for (Current& one : ready) one.then();
+}
+
+bool SharedLog::OfferLead(const std::vector<std::string>& hosts, const std::string& note) {
+  if (handover_.Make(hosts, note, reactor_.Now())) Beat();
+  return handover_.may_offer();
+}
+
+std::optional<Handover::Offer> SharedLog::OfferHere() const {
+  if (!Handover::IsOffer(seen_.beat)) return std::nullopt;
+  return Handover::OfferedTo(events_.condition().host, seen_.beat);
 }
 
 }  // namespace storpool::shared_log

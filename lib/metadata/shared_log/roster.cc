@@ -23,6 +23,7 @@ env::SharedStore::Transaction Roster::Renewal(uint64_t applied, const Condition&
   presence.set_process(condition.process);
   presence.set_security(condition.security);
   presence.set_diverged(condition.diverged);
+  presence.mutable_unreached()->Add(condition.unreached.begin(), condition.unreached.end());
   env::SharedStore::Transaction renewal{
       {env::SharedStore::Comparison::There(keys_.Daemon(own_))},
       {Operation::Put(keys_.Presence(own_), presence.SerializeAsString())},
@@ -64,6 +65,8 @@ void Roster::OnRecords(Instant now, uint64_t last, const env::SharedStore::Resul
                              presence.free_bytes(),   presence.host(),
                              presence.process(),      presence.security(),
                              presence.diverged()};
+    one->second.condition.unreached.assign(presence.unreached().begin(),
+                                           presence.unreached().end());
     one->second.quiet = Duration();
   }
   for (auto& [name, one] : seen) {

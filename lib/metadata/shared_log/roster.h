@@ -30,6 +30,7 @@ class Roster {
     uint64_t process = 0;
     std::string security = {};  // serialized
     std::string diverged = {};
+    std::vector<std::string> unreached = {};  // addresses of etcd members
     bool operator==(const Condition&) const = default;
   };
   struct Daemon {

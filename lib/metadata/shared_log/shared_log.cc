@@ -219,6 +219,7 @@ void SharedLog::LookAgainWhenDue() {
 }
 
 bool SharedLog::WantsLead(Instant now) {
+  if (OfferHere()) return true;
   return candidacy_.Runs(
       now, IsNobodys(seen_.term) || patience_.EndsAt() <= now,
       [this] { return roster_.daemons().size(); },
@@ -257,7 +258,8 @@ void SharedLog::Take() {
   term.set_daemon(options_.daemon);
   term.set_address(options_.address);
   lead_ = {term.SerializeAsString(), term.number()};
-  if (!absl::SimpleAtoi(seen_.beat, &beats_)) beats_ = 0;  // there was none
+  if (!absl::SimpleAtoi(seen_.beat.substr(0, seen_.beat.find(' ')), &beats_)) beats_ = 0;
+  handover_.Begin(OfferHere().value_or(Handover::Offer()), reactor_.Now());
   const std::string own = keys_.Daemon(options_.daemon);
   const env::SharedStore::Transaction take{
       {Same(keys_.Term(), seen_.term), Same(keys_.Beat(), seen_.beat),
@@ -310,7 +312,7 @@ void SharedLog::Beat() {
   if (std::exchange(beating_, true)) return;
   beat_sent_at_ = reactor_.Now();
   env::SharedStore::Transaction beat{{{keys_.Term(), lead_.term}},
-                                     {Operation::Put(keys_.Beat(), absl::StrCat(++beats_))},
+                                     {Operation::Put(keys_.Beat(), handover_.Beat(++beats_))},
                                      {Operation::Read(keys_.Term())}};
   roster_.AddReads(beat);
   for_this_beat_ = std::exchange(for_next_beat_, {});
@@ -320,8 +322,12 @@ void SharedLog::Beat() {
 void SharedLog::OnBeaten(absl::StatusOr<Result> result) {
   beating_ = false;
   auto confirmed = std::exchange(for_this_beat_, {});
-  // Without the store nobody else can lead either, unless this daemon alone is cut off from it.
-  if (!result.ok()) return RunCurrent(reactor_.Now() - options_.silence);
+  if (!result.ok()) {
+    // The followers count from the store's return, so the next beat must not wait for its turn.
+    if (role_ == Role::kLeads) beat_.StartIn(options_.retry);
+    // Without the store nobody else can lead either, unless this daemon alone is cut off from it.
+    return RunCurrent(reactor_.Now() - options_.silence);
+  }
   if (!result->held) return FollowUnlessOurs(ValueOf(result->found.at(0)));
   roster_.OnRecords(reactor_.Now(), position_.index, *result);
   beaten_at_ = beat_sent_at_;

@@ -20,6 +20,7 @@
 #include "lib/env/shared_store.h"
 #include "lib/metadata/shared_log/appends.h"
 #include "lib/metadata/shared_log/candidacy.h"
+#include "lib/metadata/shared_log/handover.h"
 #include "lib/metadata/shared_log/log_keys.h"
 #include "lib/metadata/shared_log/name_claim.h"
 #include "lib/metadata/shared_log/patience.h"
@@ -91,6 +92,9 @@ class SharedLog final : public env::ReplicatedLog {
   absl::Status Trim(uint64_t index) override;
   void WhenCurrent(absl::AnyInvocable<void()> then) override;
   void WhenConfirmed(absl::AnyInvocable<void()> then) override;
+  bool MayBeDeposed() const override { return reactor_.Now() - beaten_at_ >= options_.silence; }
+  bool OfferLead(const std::vector<std::string>& hosts, const std::string& note) override;
+  std::string NoteOfOffer() const override { return handover_.note(); }
   // Every program that reads a shared log stops at a command, and at a state, above its level.
   absl::Status RequireLevel(uint32_t) override { return absl::OkStatus(); }
   uint64_t last_index() const override { return position_.index; }
@@ -125,6 +129,7 @@ class SharedLog final : public env::ReplicatedLog {
   absl::Status ReadLook(const env::SharedStore::Result& result);
   void LookAgainWhenDue();
   bool WantsLead(Instant now);
+  std::optional<Handover::Offer> OfferHere() const;
   bool IsNobodys(const std::string& term_record) const;
   void Give(const LogEntry& entry);
 
@@ -166,6 +171,7 @@ class SharedLog final : public env::ReplicatedLog {
   Seen seen_;
   Patience patience_;
   Candidacy candidacy_;
+  Handover handover_;
   Roster roster_;
   StoreProgress progress_;
   Retention retention_{options_.commands_kept, options_.bytes_kept};

@@ -17,6 +17,7 @@ env::EtcdOptions OptionsFor(const EtcdPlace& place) {
   options.authority_path = place.ca;
   options.certificate_path = place.certificate;
   options.key_path = place.key;
+  options.probes_peer_ports = place.own.has_value();
   return options;
 }
 

@@ -7,49 +7,18 @@
 #include "lib/base/size.h"
 #include "lib/env/etcd/host_checks.h"
 #include "lib/health/metadata_health.h"
+#include "lib/health/voting.h"
 #include "lib/remedy/remedy.h"
 
 namespace storpool::server {
 namespace {
 
 using health::AddWarning;
-using health::Votes;
+using health::CanTakeOver;
+using health::HasEtcdAlarm;
 using remedy::Do;
 using Daemon = MetadataStatusAnswer::Daemon;
 using Member = MetadataStatusAnswer::EtcdMember;
-
-constexpr uint64_t kFarBehindCommands = 1000;
-
-bool CanTakeOver(const Daemon& daemon) {
-  return daemon.runs() && daemon.commands_behind() < kFarBehindCommands;
-}
-
-bool HasAlarm(const MetadataStatusAnswer& answer, const std::string& alarm) {
-  return std::ranges::any_of(answer.etcd(), [&alarm](const Member& member) {
-    return std::ranges::count(member.alarms(), alarm) > 0;
-  });
-}
-
-// Empty if changes are possible.
-std::string WhyNothingChanges(const MetadataStatusAnswer& answer) {
-  if (HasAlarm(answer, "NOSPACE")) return "etcd is full";
-  if (HasAlarm(answer, "CORRUPT")) return "the etcd members have inconsistent data";
-  if (answer.etcd().empty() || std::ranges::any_of(answer.etcd(), Votes)) return "";
-  const auto answering = std::ranges::count_if(answer.etcd(), &Member::answers);
-  return absl::StrCat("etcd has no quorum: ", answering, " of ", answer.etcd_size(),
-                      " members answer");
-}
-
-// How many more may be lost: of the daemons, and of the members of etcd.
-std::string WhatMayBeLost(int64_t daemons, int64_t members) {
-  const int64_t both = std::min(daemons, members);
-  if (both > 1) return absl::StrCat("any ", both, " may be lost");
-  if (both == 1) return "any one may be lost";
-  const char* which = members > 0   ? "the leader"
-                      : daemons > 0 ? "one more etcd member"
-                                    : "one more daemon or etcd member";
-  return absl::StrCat("if ", which, " is lost, nothing can be changed");
-}
 
 void AddDaemonWarnings(MetadataStatusAnswer& answer) {
   constexpr char kSeeLog[] = "fix the cause that {} shows";
@@ -58,18 +27,22 @@ void AddDaemonWarnings(MetadataStatusAnswer& answer) {
   std::string down;
   for (const Daemon& daemon : answer.daemons()) {
     const std::string& at = daemon.address();
-    const std::string which = "the metadata daemon at " + at;
+    const std::string which = health::DaemonAt(daemon);
     if (!daemon.runs()) {
       down = at;
-      AddWarning({absl::StrCat(which, " is down: start it; if it does not come back, ",
-                               "'metadata remove ", daemon.name(), "'"),
-                  "its process has exited or hangs, or its host is off or unreachable",
-                  "it is back, or removed",
-                  "restart it",
-                  {restart},
-                  at},
-                 answer);
+      const std::string removal = daemon.witness()
+                                      ? absl::StrCat("host ", daemon.host(), " remove force")
+                                      : "metadata remove " + daemon.name();
+      AddWarning(
+          {absl::StrCat(which, " is down: start it; if it does not come back, '", removal, "'"),
+           "its process has exited or hangs, or its host is off or unreachable",
+           "it is back, or removed",
+           "restart it",
+           {restart},
+           at},
+          answer);
     } else if (const std::string why = health::WhyNoVote(answer, daemon); !why.empty()) {
+      if (!daemon.unreached().empty()) continue;  // The broken link has its own warning.
       AddWarning({why, why, "its etcd member votes", kSeeLog, {log, Do::BY_HAND}, at}, answer);
     } else if (!CanTakeOver(daemon)) {
       AddWarning(
@@ -84,7 +57,8 @@ void AddDaemonWarnings(MetadataStatusAnswer& answer) {
   }
   if (answer.daemons_size() == 1) {
     AddWarning({"metadata has only one daemon: for high availability, join hosts until three have "
-                "disks ('cluster token'), or add two daemons ('metadata add')",
+                "disks, or two and a third is a witness ('cluster token'); or add two daemons "
+                "('metadata add')",
                 "no other daemon has joined, so none can take over",
                 "further daemons have joined",
                 "join hosts until three have disks, or two and a third is a witness ('cluster join "
@@ -130,7 +104,7 @@ void AddSpaceWarnings(MetadataStatusAnswer& answer) {
                                     : ": 'etcdctl compact' and 'etcdctl defrag' free space"),
                    answer);
   }
-  if (own || !HasAlarm(answer, "NOSPACE")) return;
+  if (own || !HasEtcdAlarm(answer, "NOSPACE")) return;
   AddEtcdWarning(
       "etcd has the alarm NOSPACE: 'etcdctl compact', then 'etcdctl defrag' for each member, then "
       "'etcdctl alarm disarm'",
@@ -140,9 +114,11 @@ void AddSpaceWarnings(MetadataStatusAnswer& answer) {
 void AddEtcdWarnings(MetadataStatusAnswer& answer) {
   for (const Member& member : answer.etcd()) {
     const std::string which = absl::StrCat("etcd at ", member.address());
-    if (!member.answers()) {
-      const auto daemon = std::ranges::find(answer.daemons(), member.name(), &Daemon::name);
-      const bool is_own = answer.etcd_is_own() && daemon != answer.daemons().end();
+    const auto daemon = std::ranges::find(answer.daemons(), member.name(), &Daemon::name);
+    const bool is_own = answer.etcd_is_own() && daemon != answer.daemons().end();
+    const bool is_explained = std::ranges::any_of(answer.daemons(), &Daemon::restarts_member) ||
+                              (is_own && health::IsCutFromLeader(answer, *daemon));
+    if (!member.answers() && !is_explained) {
       AddWarning({which + " does not answer: start it, or check its log",
                   "it is down, or cut off from the leader",
                   "it answers, or is removed",
@@ -158,7 +134,7 @@ void AddEtcdWarnings(MetadataStatusAnswer& answer) {
           answer);
     }
   }
-  if (HasAlarm(answer, "CORRUPT")) {
+  if (HasEtcdAlarm(answer, "CORRUPT")) {
     AddEtcdWarning(
         "etcd has the alarm CORRUPT: remove the member that its log names, and add it again, "
         "empty",
@@ -169,17 +145,11 @@ void AddEtcdWarnings(MetadataStatusAnswer& answer) {
 }  // namespace
 
 void AddFaultTolerance(MetadataStatusAnswer& answer) {
-  const std::string why = WhyNothingChanges(answer);
-  answer.set_stands_still(!why.empty());
-  const int64_t spare_votes =
-      std::ranges::count_if(answer.etcd(), Votes) - health::QuorumOf(answer);
-  answer.set_outlook(
-      why.empty()
-          ? WhatMayBeLost(std::ranges::count_if(answer.daemons(), CanTakeOver) - 1, spare_votes)
-          : "nothing can be changed now: " + why);
+  health::AddOutlook(answer);
   AddDaemonWarnings(answer);
   AddEtcdWarnings(answer);
-  if (answer.warnings().empty() && answer.etcd_is_own() && why.empty() && spare_votes < 1) {
+  if (answer.warnings().empty() && answer.etcd_is_own() && !answer.stands_still() &&
+      std::ranges::count(answer.etcd(), false, &Member::learner) < 3) {
     AddWarning({"metadata has fewer than three votes in etcd: " + answer.outlook(),
                 "a third daemon is missing, or is still joining",
                 "three daemons vote",

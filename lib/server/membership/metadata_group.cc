@@ -1,10 +1,13 @@
 #include "lib/server/membership/metadata_group.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "lib/control/security_report.h"
 #include "lib/env/etcd/host_checks.h"
 #include "lib/env/posix/host.h"
+#include "lib/health/metadata_health.h"
+#include "lib/health/voting.h"
 #include "lib/server/membership/fault_tolerance.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
@@ -13,17 +16,25 @@ namespace {
 
 constexpr Duration kTryAgain = Duration::Millis(200);
 constexpr Duration kTryFor = Duration::Seconds(8);
+// Until then, what others say of a member may be from before it started.
+constexpr Duration kReportsCatchUp = Duration::Seconds(15);
 
 }  // namespace
 
 shared_log::Roster::Condition EtcdMetadataGroup::OwnCondition() const {
   const embed::FolderSpace space = embed::SpaceOf(folder_);
+  std::vector<std::string> unreached;
+  for (const env::EtcdMemberHealth& member : etcd_->members()) {
+    if (!member.answers || member.peer_port_is_blocked) unreached.push_back(member.address);
+  }
   return {supervisor_ == nullptr ? "" : supervisor_->error(),
           space.file_system_bytes,
           space.free_bytes,
           host_,
           process_,
-          control::ReportOf(keys_).SerializeAsString()};
+          control::ReportOf(keys_).SerializeAsString(),
+          "",
+          std::move(unreached)};
 }
 
 MetadataStatusAnswer EtcdMetadataGroup::Status() const {
@@ -50,30 +61,61 @@ MetadataStatusAnswer EtcdMetadataGroup::Status() const {
     one.set_file_system_bytes(condition.file_system_bytes);
     one.set_free_bytes(condition.free_bytes);
     one.set_host(condition.host);
+    one.set_witness(is_witness_(condition.host));
     one.set_process(condition.process);
     one.set_diverged(daemon.own ? log_.diverged() : condition.diverged);
     if (!one.mutable_security()->ParseFromString(condition.security)) one.clear_security();
   }
-  for (const env::EtcdMemberHealth& member : etcd_->members()) {
-    MetadataStatusAnswer::EtcdMember& one = *answer.add_etcd();
-    one.set_name(member.name);
-    one.set_address(member.address);
-    one.set_answers(member.answers);
-    one.set_leads(member.leads);
-    one.set_lacks_majority(member.lacks_leader);
-    one.set_learner(member.learner);
-    one.set_used_bytes(member.used_bytes);
-    one.set_version(member.version);
-    one.set_database_bytes(member.database_bytes);
-    one.set_quota_bytes(member.quota_bytes);
-    for (const std::string& alarm : member.alarms) one.add_alarms(alarm);
-    for (MetadataStatusAnswer::Daemon& daemon : *answer.mutable_daemons()) {
-      if (!member.diverged || daemon.name() != member.name) continue;
-      daemon.set_diverged("its etcd member has applied other entries than the other members");
-    }
+  for (const env::EtcdMemberHealth& member : etcd_->members()) AddMember(member, answer);
+  const auto is_settled = [this](const std::string& address) {
+    return std::ranges::any_of(etcd_->members(), [&](const env::EtcdMemberHealth& member) {
+      return member.address == address && reactor_.Now() - member.answers_since >= kReportsCatchUp;
+    });
+  };
+  for (const shared_log::Roster::Daemon& daemon : log_.daemons()) {
+    health::NoteUnreached(daemon.name, (daemon.own ? own : daemon.condition).unreached, is_settled,
+                          answer);
   }
+  NotePlannedRestart(answer);
   AddFaultTolerance(answer);
   return answer;
+}
+
+void EtcdMetadataGroup::AddMember(const env::EtcdMemberHealth& member,
+                                  MetadataStatusAnswer& answer) const {
+  MetadataStatusAnswer::EtcdMember& one = *answer.add_etcd();
+  one.set_name(member.name);
+  one.set_address(member.address);
+  one.set_answers(member.answers);
+  one.set_leads(member.leads);
+  one.set_lacks_majority(member.lacks_leader);
+  one.set_learner(member.learner);
+  one.set_used_bytes(member.used_bytes);
+  one.set_version(member.version);
+  one.set_database_bytes(member.database_bytes);
+  one.set_quota_bytes(member.quota_bytes);
+  for (const std::string& alarm : member.alarms) one.add_alarms(alarm);
+  for (MetadataStatusAnswer::Daemon& daemon : *answer.mutable_daemons()) {
+    if (!member.diverged || daemon.name() != member.name) continue;
+    daemon.set_diverged("its etcd member has applied other entries than the other members");
+  }
+}
+
+// The daemons take turns, so two missing members are no plan.
+void EtcdMetadataGroup::NotePlannedRestart(MetadataStatusAnswer& answer) const {
+  const auto& members = answer.etcd();
+  const auto missing = std::ranges::find_if_not(members, health::Votes);
+  if (reactor_.Now() >= restarts_until_ || missing == members.end() ||
+      std::ranges::count_if(members, &MetadataStatusAnswer::EtcdMember::answers) + 1 <
+          members.size()) {
+    return;
+  }
+  const auto silent = std::ranges::find(members, false, &MetadataStatusAnswer::EtcdMember::answers);
+  const std::string ip = env::HostOf((silent == members.end() ? missing : silent)->address());
+  for (MetadataStatusAnswer::Daemon& daemon : *answer.mutable_daemons()) {
+    daemon.set_restarts_member(daemon.runs() && daemon.member_error().empty() &&
+                               env::HostOf(daemon.address()) == ip);
+  }
 }
 
 void EtcdMetadataGroup::Remove(const MetadataRemoveRequest& request,

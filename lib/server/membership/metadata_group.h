@@ -45,6 +45,12 @@ class EtcdMetadataGroup final : public api::MetadataGroup {
   void set_keys(const ClusterKeys& keys) { keys_ = keys; }
   const ClusterKeys& keys() const { return keys_; }
 
+  // Until then, one member at a time may be restarting for new keys.
+  void ExpectRestarts(Instant until) { restarts_until_ = until; }
+  void set_is_witness(std::function<bool(const std::string& host)> ask) {
+    is_witness_ = std::move(ask);
+  }
+
   shared_log::Roster::Condition OwnCondition() const;
 
   MetadataStatusAnswer Status() const override;
@@ -62,6 +68,8 @@ class EtcdMetadataGroup final : public api::MetadataGroup {
     Instant until;
     bool member_is_gone = false;
   };
+  void AddMember(const env::EtcdMemberHealth& member, MetadataStatusAnswer& answer) const;
+  void NotePlannedRestart(MetadataStatusAnswer& answer) const;
   Tickets& ValidTickets();
   void Continue();
   void OnStep(const absl::Status& status);
@@ -77,6 +85,8 @@ class EtcdMetadataGroup final : public api::MetadataGroup {
   std::unique_ptr<env::EtcdHealth> etcd_;
   env::EtcdSupervisor* supervisor_ = nullptr;
   ClusterKeys keys_;
+  Instant restarts_until_;
+  std::function<bool(const std::string& host)> is_witness_;
   Tickets tickets_;
   uint64_t retirements_ = 0;  // of the keyring, when `tickets_` was last used
   Removal removal_;           // the one that is under way; without `done`: none is

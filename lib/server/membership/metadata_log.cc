@@ -34,6 +34,7 @@ constexpr Duration kCheckKeysEvery = Duration::Seconds(1);
 // while all members answer, or when that has not happened for long.
 constexpr Duration kRestartsApart = Duration::Seconds(4);
 constexpr Duration kRestartPatience = Duration::Seconds(30);
+constexpr Duration kRestartTakes = Duration::Seconds(15);  // until every daemon has seen its end
 
 bool IsLoopback(const std::string& address) {
   return absl::StartsWith(address, "127.") || absl::StartsWith(address, "localhost:") ||
@@ -139,6 +140,7 @@ class SharedMetadataLog final : public MetadataLog {
         begin_(reactor, [this] { Begin(); }),
         check_keys_(reactor, [this] { CheckKeys(); }) {
     group_.set_keys(place_.keys);
+    group_.set_is_witness(events_.is_witness);
     check_keys_.StartIn(kCheckKeysEvery);
   }
 
@@ -227,6 +229,8 @@ class SharedMetadataLog final : public MetadataLog {
     if (keys.HasSecretsOf(group_.keys())) return keys_changed_at_.reset();
     if (supervisor_ == nullptr) return group_.set_keys(keys);
     if (!keys_changed_at_) keys_changed_at_ = reactor_.Now();
+    group_.ExpectRestarts(reactor_.Now() + kRestartTakes +
+                          kRestartsApart * static_cast<int>(etcd_.members.size()));
     if (!MayRestartMember(reactor_.Now() - *keys_changed_at_)) return;
     keys_changed_at_.reset();
     absl::Status status = PrepareOwnMember(place_.folder, file_, keys).status();

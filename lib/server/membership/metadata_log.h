@@ -30,6 +30,9 @@ class MetadataLog {
     std::function<env::LeadClaim(const std::string& leader_host)> claim = [](const std::string&) {
       return env::LeadClaim::kIfVacant;
     };
+    std::function<bool(const std::string& host)> is_witness = [](const std::string&) {
+      return false;
+    };
   };
 
   // `address` is where others find this daemon. `store`, `reactor` and `sink` outlive the log.

@@ -21,8 +21,16 @@ constexpr Duration kNoteOnsets = Duration::Seconds(10);
 constexpr Duration kLogStallEvery = Duration::Seconds(15);
 constexpr Duration kLogDivergenceEvery = Duration::Seconds(300);
 
-metadata::Options WithTerm(metadata::Options options, uint64_t term, std::function<void()> again) {
+metadata::Options ForTerm(metadata::Options options, uint64_t term, const api::Admin::Self& self,
+                          std::function<void()> again) {
   options.term = term;
+  options.daemons = [&self] {
+    if (self.group == nullptr) return std::vector<metadata::DaemonHost>{{self.host, true}};
+    std::vector<metadata::DaemonHost> hosts;
+    const MetadataStatusAnswer status = self.group->Status();
+    for (const auto& daemon : status.daemons()) hosts.push_back({daemon.host(), daemon.leads()});
+    return hosts;
+  };
   options.on_state_replaced = std::move(again);
   return options;
 }
@@ -31,7 +39,8 @@ metadata::Options WithTerm(metadata::Options options, uint64_t term, std::functi
 
 Daemon::Led::Led(Daemon& daemon, uint64_t term)
     : leader(daemon.reactor_, *daemon.replica_, daemon.log_, daemon.sink_,
-             WithTerm(daemon.settings_.leader, term, [&daemon, term] { daemon.LeadAgain(term); })),
+             ForTerm(daemon.settings_.leader, term, daemon.self_,
+                     [&daemon, term] { daemon.LeadAgain(term); })),
       admin(leader, daemon.reactor_.clock(), daemon.self_),
       commands(admin, daemon.log_),
       onsets(daemon.reactor_, [this] {
@@ -172,6 +181,10 @@ bool Daemon::IsOrderedToStop() const {
 
 bool Daemon::IsHostLeaving() const {
   return metadata::StateOfHost(state(), self_.host) != Host::ACTIVE;
+}
+
+bool Daemon::IsWitness(const std::string& host) const {
+  return replica_ != nullptr && metadata::IsWitness(state().records(), host);
 }
 
 env::LeadClaim Daemon::ClaimToLead(const std::string& leader_host) const {

@@ -66,6 +66,7 @@ class Daemon {
   const std::vector<std::string>& addresses() const { return addresses_; }
   bool IsOrderedToStop() const;
   bool IsHostLeaving() const;
+  bool IsWitness(const std::string& host) const;
   env::LeadClaim ClaimToLead(const std::string& leader_host) const;
 
   control::PeerHandler& peer_router() { return router_; }

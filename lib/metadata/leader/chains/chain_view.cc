@@ -57,24 +57,29 @@ uint32_t ChainView::NodeOf(uint32_t disk) const {
   return d == nullptr ? UINT32_MAX : d->disk().node();
 }
 
-std::set<uint32_t> ChainView::NodesOf(const std::vector<ChainMember>& members) const {
-  std::set<uint32_t> nodes;
-  for (const ChainMember& m : members) nodes.insert(NodeOf(m.disk()));
+NodeSet ChainView::NodesOf(const std::vector<ChainMember>& members) const {
+  NodeSet nodes = 0;
+  for (const ChainMember& m : members) nodes |= OnlyNode(NodeOf(m.disk()));
   return nodes;
 }
 
 std::set<uint32_t> ChainView::Leaving(const std::vector<ChainMember>& serving) const {
   std::set<uint32_t> disks;
   if (live.company.all_well()) return disks;
-  const std::set<uint32_t> nodes = live.company.WhoLeaves(table(), NodesOf(serving));
+  const NodeSet leaving = ~live.company.Staying(table(), NodesOf(serving));
   for (const ChainMember& m : serving) {
-    if (nodes.contains(NodeOf(m.disk()))) disks.insert(m.disk());
+    if ((leaving & OnlyNode(NodeOf(m.disk()))) != 0) disks.insert(m.disk());
   }
   return disks;
 }
 
 bool ChainView::Hears(uint32_t disk, const std::vector<ChainMember>& serving) const {
-  return live.company.all_well() || live.company.MayJoin(table(), NodeOf(disk), NodesOf(serving));
+  if (live.company.all_well()) return true;
+  NodeSet planned = 0;
+  for (const uint32_t wanted : record.desired()) {
+    if (Present(wanted)) planned |= OnlyNode(NodeOf(wanted));
+  }
+  return live.company.MayJoin(table(), NodeOf(disk), NodesOf(serving), planned);
 }
 
 size_t ChainView::PlaceNow(uint32_t disk) const {

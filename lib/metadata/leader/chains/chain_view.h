@@ -69,7 +69,7 @@ struct ChainView {
  private:
   uint32_t table() const { return ChainId::FromRaw(named().chain()).table().value(); }
   uint32_t NodeOf(uint32_t disk) const;
-  std::set<uint32_t> NodesOf(const std::vector<ChainMember>& members) const;
+  NodeSet NodesOf(const std::vector<ChainMember>& members) const;
   bool IsUnheard(const ChainMember& m) const {
     return live.company.IsAvoidedAtEnds(table(), NodeOf(m.disk()));
   }

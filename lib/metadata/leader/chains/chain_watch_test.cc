@@ -202,7 +202,12 @@ class History {
       live.present.insert(static_cast<uint32_t>(id));
     }
     if (lost_ != 0) live.lost.insert(lost_);
-    if (apart_ != 0) live.company = ChainCompany({{apart_, kNodes}}, {{1, {apart_}}});
+    if (apart_ != 0) {
+      Cuts cuts;
+      cuts.Add(OnlyNode(apart_), OnlyNode(kNodes));
+      live.company = ChainCompany(cuts, ~OnlyNode(apart_));
+      live.company.Heed(1, OnlyNode(apart_));
+    }
     std::set<uint32_t> every, to_move, unopened;
     for (const auto& [raw, record] : state_.chains()) {
       const uint32_t chain = static_cast<uint32_t>(raw);

@@ -68,8 +68,8 @@ bool Detection::IsOneSiteSilent(const std::set<uint32_t>& up, Instant now, const
   return hears_some && silent.size() == 1 && !silent.contains("");
 }
 
-std::vector<uint32_t> Detection::Tick(const std::set<uint32_t>& up, Instant now,
-                                      const Sites& sites) {
+std::vector<uint32_t> Detection::Tick(const std::set<uint32_t>& up, Instant now, const Sites& sites,
+                                      bool is_cut_known) {
   // Stood still: what was said meanwhile was not heard, so all silences begin again (4.10).
   const bool stood_still = now - last_tick_ > ejection_ / 3;
   last_tick_ = now;
@@ -89,7 +89,7 @@ std::vector<uint32_t> Detection::Tick(const std::set<uint32_t>& up, Instant now,
     }
   }
   if (now - started_ < ejection_) silent.clear();
-  if (silent.size() * 3 > up.size() && !IsOneSiteSilent(up, now, sites)) {
+  if (!is_cut_known && silent.size() * 3 > up.size() && !IsOneSiteSilent(up, now, sites)) {
     std::erase_if(silent, [&](uint32_t id) { return now - Of(id).heard < ejection_ * 3; });
   }
   gone.insert(gone.end(), silent.begin(), silent.end());

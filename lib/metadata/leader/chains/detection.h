@@ -5,8 +5,9 @@
 // silent again and again, each time for less, is not heard for half as long again in all. Nobody is
 // ejected for silence in the first ejection time after start, nor after this process itself stood
 // still; when more than a third of the nodes fall silent together, it waits three times as long,
-// unless they are of one site and it hears the others. A refusal is evidence at any age of this
-// process, of a node that it has heard: one that it has not may just be starting.
+// unless they are of one site and it hears the others, or it leads because of a cut. A refusal is
+// evidence at any age of this process, of a node that it has heard: one that it has not may just be
+// starting.
 #pragma once
 
 #include <cstdint>
@@ -30,7 +31,8 @@ class Detection {
   void Suspected(uint32_t node, Instant now);
 
   // The nodes of `up` that are gone now. Called every tick, with the time of the tick.
-  std::vector<uint32_t> Tick(const std::set<uint32_t>& up, Instant now, const Sites& sites = {});
+  std::vector<uint32_t> Tick(const std::set<uint32_t>& up, Instant now, const Sites& sites = {},
+                             bool is_cut_known = false);
 
  private:
   struct Facts {

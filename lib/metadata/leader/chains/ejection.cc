@@ -69,8 +69,8 @@ void Ejection::EjectGone(Instant now) {
   for (const auto& [id, node] : state_.nodes()) {
     if (node.up()) up.insert(static_cast<uint32_t>(id));
   }
-  for (uint32_t id : detection_.Tick(up, now, Sites(state_.records()))) {
-    if (!ejected_.insert(id).second) continue;
+  for (uint32_t id : detection_.Tick(up, now, Sites(state_.records()), cuts_.was_handed_over())) {
+    if ((cuts_.spared() & OnlyNode(id)) != 0 || !ejected_.insert(id).second) continue;
     if (context_.live.node(id).stopped || MaintenanceOf(state_, id) != nullptr) {
       context_.sink.Log(env::LogLevel::kInfo, "metadata",
                         absl::StrCat("node ", id, " was stopped: its disks leave their chains"));

@@ -8,6 +8,7 @@
 #include <set>
 
 #include "lib/base/types.h"
+#include "lib/metadata/leader/chains/cut_watch.h"
 #include "lib/metadata/leader/chains/detection.h"
 #include "lib/metadata/leader/core/context.h"
 #include "lib/metadata/state/state.h"
@@ -17,8 +18,11 @@ namespace storpool::metadata {
 
 class Ejection {
  public:
-  explicit Ejection(const Context& context)
-      : context_(context), state_(context.state), detection_(context.options.ejection) {}
+  Ejection(const Context& context, const CutWatch& cuts)
+      : context_(context),
+        state_(context.state),
+        cuts_(cuts),
+        detection_(context.options.ejection) {}
 
   void Start(Instant now) { detection_.Start(now); }
   void OnHeard(uint32_t node) { detection_.Heard(node, context_.Now()); }
@@ -36,6 +40,7 @@ class Ejection {
 
   const Context& context_;
   const State& state_;
+  const CutWatch& cuts_;
   Detection detection_;
   std::set<uint32_t> ejected_;  // nodes that are to go down with the next command
 };

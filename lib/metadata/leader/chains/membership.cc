@@ -8,7 +8,6 @@
 #include "absl/strings/str_cat.h"
 #include "lib/control/released_texts.h"
 #include "lib/metadata/leader/live/mirror_state.h"
-#include "lib/metadata/leader/live/site_cuts.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
@@ -64,7 +63,7 @@ LiveMembers Membership::MembersNow(const ChangeMembers& change) const {
     if (heard && record.disk().state() == Disk::UP) live.present.insert(static_cast<uint32_t>(id));
   }
   for (const auto& out : change.disks_out()) live.lost.insert(out.disk());
-  live.company = CompanyOf(state_, context_.live, live.now);
+  live.company = context_.live.company();
   return live;
 }
 

@@ -16,11 +16,6 @@ namespace {
 constexpr uint32_t kFlapsFree = 2;  // a restart or two are nothing special
 constexpr Duration kFlapForgotten = Duration::Seconds(600);
 constexpr Duration kReadmissionMax = Duration::Seconds(60);
-// The complaints that one fault causes mostly arrive within this time of each other.
-constexpr Duration kComplaintSpread = Duration::Seconds(1);
-// A client notices later: its first large request stalls, the node hangs up on it, and only the
-// next attempt to connect fails.
-constexpr Duration kComplaintSpreadMax = Duration::Millis(2500);
 
 ChainMember Made(uint32_t disk, ChainRole role) {
   ChainMember member;
@@ -66,26 +61,6 @@ std::vector<ChainMember> WhoContinues(const ChainView& view, std::vector<ChainMe
   std::erase_if(former,
                 [&](const ChainMember& m) { return !view.Present(m.disk()) || !kept_running(m); });
   return former.empty() ? preferred : without_bad_links(std::move(former));
-}
-
-// The first complaint about a link does not tell which end is at fault. Those of other peers may,
-// and a chain that is left to the faulty node alone cannot be taken back from it (6.7).
-Duration TimeForMoreComplaints(const ChainView& view, const std::vector<ChainMember>& staying) {
-  Duration time;
-  if (staying.size() != 1 || view.live.reports == nullptr) return time;
-  const BadLinks& links = view.live.reports->bad_links();
-  const uint32_t node = view.Up(staying[0].disk())->disk().node();
-  for (const ChainMember& m : ServingMembers(view.named())) {
-    if (!view.Present(m.disk())) continue;
-    const uint32_t other = view.Up(m.disk())->disk().node();
-    if (!links.AreApart(node, other)) continue;
-    // Between sites that time has passed already (site_cuts.h).
-    if (view.live.now - links.BadSince(std::minmax(node, other)) >= kComplaintSpreadMax) continue;
-    if (view.live.company.IsCutOff(other)) continue;
-    const bool is_blamed = links.CountOf(other) > links.CountOf(node);
-    time = std::max(time, is_blamed ? kComplaintSpread : kComplaintSpreadMax);
-  }
-  return time;
 }
 
 // With the store that it had in the last opened config. The newest name cannot tell: a fence names
@@ -277,10 +252,6 @@ std::optional<NameChain> NamingMemory::PlanOpened(const ChainView& view, Chain& 
   if (!change || !a_former || unheard) {
     if (!change) chain.waiting_since.reset();
     return std::nullopt;
-  }
-  if (const Duration time = TimeForMoreComplaints(view, staying); time > Duration()) {
-    if (!chain.waiting_since) chain.waiting_since = view.live.now;
-    if (view.live.now - *chain.waiting_since < time) return std::nullopt;
   }
   // All of them restarted, and some are not back: level to what most of them have.
   if (!someone_stays && lost && !Waited(chain, view.live.now)) return std::nullopt;

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "lib/base/cluster_keys.h"
 #include "lib/base/limits.h"
@@ -11,6 +12,11 @@
 #include "lib/env/key_value.h"
 
 namespace storpool::metadata {
+
+struct DaemonHost {
+  std::string host;  // empty if unknown
+  bool leads = false;
+};
 
 struct Options {
   Duration heartbeat = Duration::Millis(kHeartbeatMs);
@@ -37,6 +43,8 @@ struct Options {
   // takes at once, and others get their turn.
   int chains_per_command = 4096;
   uint64_t term = 1;  // of this leader; higher than that of any before
+  // All metadata daemons, as far as they are known.
+  std::function<std::vector<DaemonHost>()> daemons = [] { return std::vector<DaemonHost>(); };
   // What belongs to this daemon alone and outlives the leader; nullptr: nothing does.
   env::KeyValueStore* own_store = nullptr;
   // Draws the id of a history (6.20). Without it the id depends on the clock and the state alone.

@@ -67,15 +67,6 @@ bool BadLinks::AreApart(uint32_t node, uint32_t other) const {
   return link != nodes_.end() && link->second.bad;
 }
 
-size_t BadLinks::CountOf(uint32_t node) const {
-  size_t count = 0;
-  for (const auto& [ends, link] : nodes_) {
-    count += link.bad && (ends.first == node || ends.second == node);
-  }
-  for (const auto& [ends, link] : clients_) count += link.bad && ends.second == node;
-  return count;
-}
-
 std::set<NodePair> BadLinks::nodes() const {
   std::set<NodePair> bad;
   for (const auto& [ends, link] : nodes_) {

@@ -33,8 +33,6 @@ class BadLinks {
   // By client: nodes that it does not hear.
   std::map<uint32_t, std::set<uint32_t>> clients() const;
   bool AreApart(uint32_t node, uint32_t other) const;
-  // The bad links of a node, to other nodes and from clients.
-  size_t CountOf(uint32_t node) const;
   // The last complaint about a bad link: "node 1 cannot reach node 2: ERROR".
   const std::string& ComplaintOf(const NodePair& nodes) const { return nodes_.at(nodes).complaint; }
   const std::string& ComplaintOf(uint32_t client, uint32_t node) const {

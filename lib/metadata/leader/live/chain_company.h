@@ -1,56 +1,75 @@
 // Which nodes can serve a chain together (design 6.7): mirrors have to hear each other, and clients
-// the head and the tail. Pure.
+// the head and the tail. serving_group.h decides whose needs count. Pure.
 //
 // Invariants: somebody always stays; nobody leaves whom the chain can do with, as a mirror in the
 // middle that only clients do not hear; and who joins by MayJoin is not the next to leave.
 #pragma once
 
-#include <cstddef>
+#include <array>
+#include <bit>
 #include <cstdint>
 #include <map>
-#include <set>
 #include <utility>
-#include <vector>
+
+#include "lib/base/limits.h"
 
 namespace storpool::metadata {
 
 using NodePair = std::pair<uint32_t, uint32_t>;  // the lower id first
 
+// Bit N stands for node N.
+using NodeSet = uint64_t;
+static_assert(kNodeIdMax < 64);
+constexpr NodeSet OnlyNode(uint32_t node) { return node <= kNodeIdMax ? NodeSet{1} << node : 0; }
+// Not of the empty set.
+constexpr uint32_t FirstNode(NodeSet nodes) {
+  return static_cast<uint32_t>(std::countr_zero(nodes));
+}
+
+// Pairs of nodes that do not hear each other.
+class Cuts {
+ public:
+  void Add(NodeSet ones, NodeSet others);
+  // Those that some of `nodes` do not hear.
+  NodeSet From(NodeSet nodes) const;
+  bool empty() const { return ends_ == 0; }
+  bool operator==(const Cuts&) const = default;
+
+ private:
+  std::array<NodeSet, kNodeIdMax + 1> from_ = {};
+  NodeSet ends_ = 0;
+};
+
 class ChainCompany {
  public:
   ChainCompany() = default;
-  // `apart`: nodes that do not hear each other. `unheard`: by table, nodes that some client of its
-  // volumes does not hear. `cut_off`: nodes that serve only where no others can (site_cuts.h).
-  ChainCompany(std::set<NodePair> apart, std::map<uint32_t, std::set<uint32_t>> unheard,
-               std::set<uint32_t> cut_off = {})
-      : apart_(std::move(apart)), unheard_(std::move(unheard)), cut_off_(std::move(cut_off)) {}
+  // The nodes of `group` all hear each other. Any other gives way to them.
+  ChainCompany(const Cuts& cuts, NodeSet group) : cuts_(cuts), group_(cuts.empty() ? 0 : group) {}
+
+  // A client of the table does not hear these: they serve in the middle, or not at all.
+  void Heed(uint32_t table, NodeSet nodes) { unheard_[table] |= nodes; }
+  // That counts only for the order, and only in tables in which no client is heeded.
+  void Doubt(uint32_t table, NodeSet nodes) { doubted_[table] |= nodes; }
 
   bool operator==(const ChainCompany&) const = default;
-  bool all_well() const {
-    return apart_.empty() && unheard_.empty() && cut_off_.empty() && doubted_.empty();
-  }
-  // A restricted host says that it does not hear the node. That counts only for the order, and only
-  // in tables that have no complaint of a full member.
-  void Doubt(uint32_t table, uint32_t node) {
-    if (!unheard_.contains(table)) doubted_[table].insert(node);
-  }
+  bool all_well() const { return cuts_.empty() && unheard_.empty() && doubted_.empty(); }
+  const Cuts& cuts() const { return cuts_; }
+  NodeSet group() const { return group_; }  // empty without cuts
+  NodeSet Unheard(uint32_t table) const;
   // It is to serve in the middle of a chain.
   bool IsAvoidedAtEnds(uint32_t table, uint32_t node) const;
-  bool IsCutOff(uint32_t node) const { return cut_off_.contains(node); }
-  // Clients do not hear it: it serves in the middle, or not at all.
-  bool IsUnheard(uint32_t table, uint32_t node) const;
-  // Of these nodes, which serve a chain of the table, those that have to leave it.
-  std::set<uint32_t> WhoLeaves(uint32_t table, const std::set<uint32_t>& nodes) const;
-  // Whether `node` can serve beside these, from which nobody has to leave.
-  bool MayJoin(uint32_t table, uint32_t node, const std::set<uint32_t>& nodes) const;
+  // Of these nodes, which serve a chain, those that the cuts let stay.
+  NodeSet Together(NodeSet nodes) const;
+  // The same, after also those have left that the table's clients cannot do with.
+  NodeSet Staying(uint32_t table, NodeSet nodes) const;
+  // Whether `node` can serve beside these, from which nobody has to leave, and keeps none of the
+  // group out that is `planned` for the chain.
+  bool MayJoin(uint32_t table, uint32_t node, NodeSet nodes, NodeSet planned) const;
 
  private:
-  bool Apart(uint32_t one, uint32_t other) const;
-  size_t Heard(uint32_t table, const std::set<uint32_t>& nodes) const;
-
-  std::set<NodePair> apart_;
-  std::map<uint32_t, std::set<uint32_t>> unheard_, doubted_;
-  std::set<uint32_t> cut_off_;
+  Cuts cuts_;
+  NodeSet group_ = 0;
+  std::map<uint32_t, NodeSet> unheard_, doubted_;  // by table
 };
 
 }  // namespace storpool::metadata

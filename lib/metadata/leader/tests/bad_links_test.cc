@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include "lib/metadata/leader/live/serving_group.h"
 #include "lib/metadata/leader/testing/fake_cluster.h"
 
 namespace storpool::metadata {
@@ -11,29 +12,80 @@ namespace {
 
 using Nodes = std::set<uint32_t>;
 
+NodeSet SetOf(const Nodes& nodes) {
+  NodeSet set = 0;
+  for (const uint32_t node : nodes) set |= OnlyNode(node);
+  return set;
+}
+
+// Table 1 has a chain on each of `chains`, and table 2 has the same without any client.
+Topology TopologyWith(const std::vector<Nodes>& chains, const std::set<NodePair>& apart,
+                      uint32_t needed = 1) {
+  Topology topology;
+  Topology::Table table{.id = 1,
+                        .replication = static_cast<uint32_t>(chains[0].size()),
+                        .needed = needed,
+                        .lineages = 1,
+                        .chains = {}};
+  for (const Nodes& nodes : chains) {
+    Topology::Chain& chain = table.chains.emplace_back();
+    for (const uint32_t node : nodes) chain.nodes[chain.count++] = static_cast<uint8_t>(node);
+    topology.nodes = topology.up |= chain.all = SetOf(nodes);
+  }
+  topology.tables = std::make_shared<std::map<uint32_t, Topology::Table>>(
+      std::map<uint32_t, Topology::Table>{{1, table}, {2, table}});
+  for (const auto& [one, other] : apart) topology.cuts.Add(OnlyNode(one), OnlyNode(other));
+  return topology;
+}
+
+Topology::Client GuestsAt(uint32_t node, const Nodes& misses) {
+  return {
+      .host = "", .home = OnlyNode(node), .misses = SetOf(misses), .attachments = 1, .tables = {1}};
+}
+
 TEST(ChainCompany, WhomMostDoNotHearLeaves) {
-  const ChainCompany company({{1, 2}, {2, 3}}, {});
-  EXPECT_EQ(company.WhoLeaves(1, {1, 2, 3}), Nodes{2});
-  EXPECT_EQ(company.WhoLeaves(1, {1, 2}), Nodes{2});
-  EXPECT_EQ(company.WhoLeaves(1, {1, 3, 4}), Nodes{});
-  EXPECT_FALSE(company.MayJoin(1, 2, {1, 4}));
-  EXPECT_TRUE(company.MayJoin(1, 2, {4}));
+  const ChainCompany company = CompanyOf(TopologyWith({{1, 2, 3}, {1, 3, 4}}, {{1, 2}, {2, 3}}));
+  EXPECT_EQ(company.Staying(1, SetOf({1, 2, 3})), SetOf({1, 3}));
+  EXPECT_EQ(company.Staying(1, SetOf({1, 2})), SetOf({1}));
+  EXPECT_EQ(company.Staying(1, SetOf({2, 4})), SetOf({2, 4}));
+  EXPECT_FALSE(company.MayJoin(1, 2, SetOf({1, 4}), 0));
+  EXPECT_TRUE(company.MayJoin(1, 2, SetOf({4}), SetOf({2, 4})));
+  EXPECT_FALSE(company.MayJoin(1, 2, SetOf({4}), SetOf({1, 2, 4})));
 }
 
 TEST(ChainCompany, SomebodyAlwaysStays) {
-  const ChainCompany company({{1, 2}, {1, 3}, {2, 3}}, {{1, {1, 2, 3}}});
-  EXPECT_EQ(company.WhoLeaves(1, {1, 2, 3}), (Nodes{2, 3}));
-  EXPECT_EQ(company.WhoLeaves(1, {3}), Nodes{});
+  const ChainCompany company = CompanyOf(TopologyWith({{1, 2, 3}}, {{1, 2}, {1, 3}, {2, 3}}));
+  EXPECT_EQ(company.Staying(1, SetOf({1, 2, 3})), SetOf({1}));
+  EXPECT_EQ(company.Staying(1, SetOf({2, 3})), SetOf({2}));
 }
 
 TEST(ChainCompany, WhomOnlyClientsDoNotHearStaysInTheMiddleOrLeaves) {
-  const ChainCompany company({}, {{1, {2}}});
-  EXPECT_EQ(company.WhoLeaves(1, {1, 2, 3}), Nodes{});
-  EXPECT_EQ(company.WhoLeaves(1, {1, 2}), Nodes{2});
-  EXPECT_EQ(company.WhoLeaves(1, {2}), Nodes{});
-  EXPECT_EQ(company.WhoLeaves(7, {1, 2}), Nodes{});  // others have volumes there
-  EXPECT_FALSE(company.MayJoin(1, 2, {1}));
-  EXPECT_TRUE(company.MayJoin(1, 2, {1, 3}));
+  Topology topology = TopologyWith({{1, 2, 3}}, {});
+  topology.clients[1] = GuestsAt(1, {2});
+  const ChainCompany company = CompanyOf(topology);
+  EXPECT_EQ(company.Staying(1, SetOf({1, 2, 3})), SetOf({1, 2, 3}));
+  EXPECT_EQ(company.Staying(1, SetOf({1, 2})), SetOf({1}));
+  EXPECT_EQ(company.Staying(1, SetOf({2})), SetOf({2}));
+  EXPECT_EQ(company.Staying(2, SetOf({1, 2})), SetOf({1, 2}));  // others have volumes there
+  EXPECT_FALSE(company.MayJoin(1, 2, SetOf({1}), 0));
+  EXPECT_TRUE(company.MayJoin(1, 2, SetOf({1, 3}), 0));
+}
+
+TEST(ChainCompany, GuestsOutsideTheGroupAreServedOnlyIfThatStopsNobody) {
+  for (const uint32_t needed : {1, 2}) {
+    Topology topology = TopologyWith({{1, 2, 3}}, {{1, 2}}, needed);
+    topology.clients = {{1, GuestsAt(1, {2})}, {2, GuestsAt(2, {1})}};
+    EXPECT_EQ(CompanyOf(topology).Staying(1, SetOf({1, 2, 3})),
+              needed == 1 ? SetOf({3}) : SetOf({1, 3}));
+  }
+}
+
+TEST(ChainCompany, TheGuestsOfOneTableDecideForAllTablesUnlessAGroupServesAlready) {
+  Topology topology = TopologyWith({{1, 2}}, {{1, 2}});
+  topology.clients[1] = GuestsAt(2, {});
+  EXPECT_EQ(CompanyOf(topology).Staying(2, SetOf({1, 2})), SetOf({2}));
+  topology.former_group = SetOf({1});
+  EXPECT_EQ(CompanyOf(topology).Staying(2, SetOf({1, 2})), SetOf({1}));
 }
 
 // Whoever may join would otherwise leave again at once, and come back, for ever.
@@ -46,19 +98,14 @@ TEST(ChainCompany, WhoMayJoinNeedNotLeave) {
         if (bits >> bit & 1) apart.insert({one, other});
       }
     }
-    Nodes unheard;
-    for (uint32_t node = 1; node <= 3; ++node, ++bit) {
-      if (bits >> bit & 1) unheard.insert(node);
-    }
-    const ChainCompany company(apart, {{1, unheard}});
+    ChainCompany company = CompanyOf(TopologyWith({{1, 2, 3, 4}}, apart));
+    company.Heed(1, static_cast<NodeSet>(bits >> bit) << 1);
+    ASSERT_EQ(company.cuts().From(company.group()) & company.group(), 0u);
     for (uint32_t joins = 1; joins <= 4; ++joins) {
-      Nodes all = {1, 2, 3, 4};
-      all.erase(joins);
-      for (uint32_t gone : company.WhoLeaves(1, all)) all.erase(gone);
-      ASSERT_EQ(company.WhoLeaves(1, all), Nodes{});
-      if (!company.MayJoin(1, joins, all)) continue;
-      all.insert(joins);
-      ASSERT_FALSE(company.WhoLeaves(1, all).contains(joins)) << bits << " " << joins;
+      const NodeSet stay = company.Staying(1, SetOf({1, 2, 3, 4}) & ~OnlyNode(joins));
+      ASSERT_EQ(company.Staying(1, stay), stay);
+      if (!company.MayJoin(1, joins, stay, 0)) continue;
+      ASSERT_NE(company.Staying(1, stay | OnlyNode(joins)) & OnlyNode(joins), 0u) << bits;
     }
   }
 }
@@ -85,6 +132,9 @@ TEST(BadLinks, LastLongerEachTime) {
   EXPECT_EQ(lasts_s(), 6);
 }
 
+// The leader first waits for complaints about other links, and longer if one copy would be left.
+constexpr Duration kSettles = Duration::Millis(1500), kSettlesForLastCopy = Duration::Seconds(3);
+
 class PartedTest : public testing::Test {
  protected:
   void Complain(FakePeer& who, uint32_t about, bool silent = true) {
@@ -110,10 +160,10 @@ class PartedTest : public testing::Test {
 TEST_F(PartedTest, OfTwoNodesThatDoNotHearEachOtherOneLeaves) {
   cluster.Standard();
   Complain(cluster.node(1), 2);
-  cluster.Run(Duration::Millis(500));
+  cluster.Run(kSettles);
   EXPECT_EQ(Serves(20), std::pair(0, 0));
   EXPECT_EQ(cluster.Open(), 64u);
-  cluster.Run(Duration::Seconds(5));
+  cluster.Run(Duration::Seconds(4));
   EXPECT_EQ(Serves(20), std::pair(0, 0));  // it does not come back as long as they are apart
   cluster.Run(Duration::Seconds(3));
   EXPECT_EQ(cluster.FullyServing(3), 64u);
@@ -124,7 +174,7 @@ TEST_F(PartedTest, TheFirstComplaintLeavesNoChainToTheFaultyNodeAlone) {
   Complain(cluster.node(2), 1);
   cluster.Run(Duration::Millis(700));
   Complain(cluster.node(3), 1);
-  cluster.Run(Duration::Millis(1500));
+  cluster.Run(kSettlesForLastCopy);
   EXPECT_EQ(Serves(10), std::pair(0, 0));
   EXPECT_EQ(cluster.Open(), 64u);
 }
@@ -149,7 +199,7 @@ TEST_F(TwoNodesPartedTest, ALateComplaintOfAClientDecidesWhichStays) {
   cluster.Run(Duration::Millis(2200));
   EXPECT_EQ(cluster.FullyServing(2), 64u);
   Complain(cluster.client(1), 1);
-  cluster.Run(Duration::Millis(200));
+  cluster.Run(Duration::Millis(700));
   EXPECT_EQ(Serves(10), std::pair(0, 0));
   EXPECT_EQ(Serves(20), std::pair(64, 0));
 }
@@ -183,15 +233,11 @@ TEST(BadLinks, ThoseOfClientsThatAreRepairedTogetherEndTogether) {
     links.ClientComplains(other_client, 2, now + Duration::Millis(900));
     for (int second = 1; second <= 13; ++second) {
       links.ForgetOld(now + Duration::Seconds(second));
-      EXPECT_EQ(links.CountOf(1), second < 13) << second;
-      EXPECT_EQ(links.CountOf(2), second < 13) << second;
+      auto clients = links.clients();
+      EXPECT_EQ(clients[1].contains(1), second < 13) << second;
+      EXPECT_EQ(clients[other_client].contains(2), second < 13) << second;
     }
   }
-}
-
-TEST(ChainCompanyTest, TheClientsOfOneTableDecideForAllTables) {
-  const ChainCompany company({{1, 2}}, {{/*table=*/7, {1}}});
-  EXPECT_EQ(company.WhoLeaves(/*table=*/8, {1, 2}), std::set<uint32_t>{1});
 }
 
 TEST_F(PartedTest, ANodeThatIsStartingOrSilentIsNotOneWithABadLink) {
@@ -216,7 +262,7 @@ TEST_F(PartedTest, ErrorsCountUnlessTheNodeHasJustRestarted) {
   cluster.Run(Duration::Seconds(2));
   EXPECT_EQ(cluster.FullyServing(3), 64u);
   cluster.node(1).Say(message);
-  cluster.Run(Duration::Millis(500));
+  cluster.Run(kSettles);
   EXPECT_EQ(Serves(20), std::pair(0, 0));
 }
 
@@ -233,7 +279,7 @@ TEST_F(PartedTest, WhomAClientDoesNotHearServesInTheMiddle) {
   const std::pair<int, int> before = Serves(20);
   ASSERT_GT(before.first, 0);
   Complain(client, 2);
-  cluster.Run(Duration::Millis(500));
+  cluster.Run(kSettles);
   EXPECT_EQ(Serves(20), std::pair(0, 64));
   EXPECT_EQ(cluster.FullyServing(3), 64u);
   cluster.Run(Duration::Seconds(20));
@@ -261,7 +307,7 @@ TEST_F(PartedTest, AChainThatCannotOpenIsNotNamedAgainAndAgain) {
   Complain(cluster.client(1), 1);
   Complain(cluster.client(2), 2);
   const uint64_t before = cluster.medium.last_index;
-  cluster.Run(Duration::Seconds(1));
+  cluster.Run(kSettlesForLastCopy + Duration::Seconds(1));
   EXPECT_LT(cluster.medium.last_index, before + 10);
   for (const uint32_t id : {1, 2, 3}) cluster.node(id).opens = true;
   cluster.Run(Duration::Seconds(30));
@@ -274,14 +320,14 @@ TEST_F(PartedTest, WhomAClientDoesNotHearLeavesAChainOfTwo) {
   FakeClient& client = cluster.AddClient(1);
   cluster.Run(Duration::Millis(200));
   Complain(client, 2);
-  cluster.Run(Duration::Millis(500));
+  cluster.Run(kSettlesForLastCopy);
   EXPECT_EQ(cluster.FullyServing(2), 64u);  // it has no volume there
   Command command;
   command.mutable_attach()->set_volume("v");
   command.mutable_attach()->set_client(1);
   ASSERT_TRUE(cluster.Do(command).ok());
   Complain(client, 2);
-  cluster.Run(Duration::Millis(500));
+  cluster.Run(kSettlesForLastCopy);
   EXPECT_EQ(Serves(20), std::pair(0, 0));
   EXPECT_EQ(Serves(10), std::pair(64, 0));
   cluster.Run(Duration::Seconds(20));

@@ -9,7 +9,9 @@
 #include "lib/metadata/state/chains/placing.h"
 #include "lib/metadata/state/chains/recovery.h"
 #include "lib/metadata/state/cluster/hosts.h"
+#include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/model/cluster_level.h"
 #include "lib/model/names.h"
 #include "lib/remedy/refusal.h"
 
@@ -20,19 +22,23 @@ std::string HostOrNode(const Node& node) {
   return node.host().empty() ? absl::StrCat("node ", node.id()) : node.host();
 }
 
-void CountCopies(const Records& r, const Sites& sites, const ChainRecord& chain,
-                 std::map<std::string, SiteCopies>& copies) {
-  const auto add = [&](uint32_t disk, std::set<std::string>& to) {
-    if (const DiskRecord* known = r.disks.Find(disk)) to.insert(sites.OfNode(known->disk().node()));
-  };
-  std::set<std::string> planned, current;
-  for (const uint32_t disk : chain.desired()) add(disk, planned);
-  for (const ChainMember& member : LastOpened(chain).members()) {
-    if (member.role() == CHAIN_ROLE_SERVING) add(member.disk(), current);
+// Those that have the only current copy of some chain, of a table that spans sites.
+std::set<std::string> SitesWithOnlyCopies(const Records& r, const Sites& sites) {
+  std::set<std::string> found;
+  for (const auto& [id, table] : r.tables.all()) {
+    const absl::StatusOr<placement::Policy> policy = PolicyOf(r, table);
+    if (!policy.ok() || policy->sites < 2) continue;
+    for (const uint32_t chain : ChainsOfTable(r, table.id())) {
+      std::set<std::string> current;
+      for (const ChainMember& member : LastOpened(*r.chains.Find(chain)).members()) {
+        const DiskRecord* disk = r.disks.Find(member.disk());
+        if (disk == nullptr || member.role() != CHAIN_ROLE_SERVING) continue;
+        current.insert(sites.OfNode(disk->disk().node()));
+      }
+      if (current.size() == 1) found.merge(current);
+    }
   }
-  for (const std::string& site : planned) ++copies[site].planned;
-  for (const std::string& site : current) ++copies[site].current;
-  if (current.size() == 1) ++copies[*current.begin()].only;
+  return found;
 }
 
 }  // namespace
@@ -121,27 +127,16 @@ absl::Status CheckHasSite(const Records& r, const std::string& host,
       advice);
 }
 
-std::map<std::string, SiteCopies> CopiesBySite(const Records& r, const Sites& sites) {
-  std::map<std::string, SiteCopies> copies;
-  for (const auto& [id, table] : r.tables.all()) {
-    const absl::StatusOr<placement::Policy> policy = PolicyOf(r, table);
-    if (!policy.ok() || policy->sites < 2) continue;
-    for (const uint32_t chain : ChainsOfTable(r, table.id())) {
-      CountCopies(r, sites, *r.chains.Find(chain), copies);
-    }
-  }
-  return copies;
-}
-
 env::LeadClaim ClaimToLead(const Records& r, std::string_view host, std::string_view leader_host) {
   if (IsWitness(r, host)) return env::LeadClaim::kNever;
   if (IsWitness(r, leader_host)) return env::LeadClaim::kAtOnce;
+  if (ClusterLevel(r) >= model::kHandoverLevel) return env::LeadClaim::kIfVacant;
   const Sites sites(r);
   const std::string own = sites.OfHost(host), leaders = sites.OfHost(leader_host);
   if (own.empty() || leader_host.empty() || own == leaders) return env::LeadClaim::kIfVacant;
-  std::map<std::string, SiteCopies> copies = CopiesBySite(r, sites);
-  return copies[own].only > 0 && copies[leaders].only == 0 ? env::LeadClaim::kAtOnce
-                                                           : env::LeadClaim::kIfVacant;
+  const std::set<std::string> alone = SitesWithOnlyCopies(r, sites);
+  return alone.contains(own) && !alone.contains(leaders) ? env::LeadClaim::kAtOnce
+                                                         : env::LeadClaim::kIfVacant;
 }
 
 }  // namespace storpool::metadata

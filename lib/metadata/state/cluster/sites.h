@@ -48,16 +48,9 @@ absl::Status CheckSiteName(const std::string& name);
 // Refuses to let a host store data without a site while named sites are in effect.
 absl::Status CheckHasSite(const Records& r, const std::string& host, const Finding::Remedy& advice);
 
-// Counts the chains of the tables that span sites.
-struct SiteCopies {
-  uint32_t planned = 0;  // that are to have a copy there
-  uint32_t current = 0;  // that have a current one
-  uint32_t only = 0;     // that have no current one elsewhere
-};
-std::map<std::string, SiteCopies> CopiesBySite(const Records& r, const Sites& sites);
-
-// A leader can serve only the copies that it reaches. So a witness never leads, and a daemon takes
-// the lead if its site has the only current copy of some chain and the leader's site of none.
+// A leader can serve only the copies that it reaches. So a witness never leads. Until the leader
+// hands over by itself (level 6), a daemon also takes the lead if its site has the only current
+// copy of some chain and the leader's site of none.
 env::LeadClaim ClaimToLead(const Records& r, std::string_view host, std::string_view leader_host);
 
 }  // namespace storpool::metadata

@@ -1,0 +1,141 @@
+// whatIf, the line that says what the cluster survives, and accepted risks. tests/sim compares the
+// answers with real losses.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "google/protobuf/text_format.h"
+#include "lib/api/testing/setup_fixture.h"
+#include "lib/health/voting.h"
+
+namespace storpool::api {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+
+class LossesTest : public SetupTest {
+ protected:
+  // Hosts a, b, c ... with two disks each, in the sites that the letters name; "-" is none. The
+  // first three run metadata. Volume "v" has the default template.
+  void LayOut(const std::string& sites) {
+    for (size_t i = 0; i < sites.size(); ++i) {
+      const std::string name(1, static_cast<char>('a' + i));
+      Join(name, 2, true, sites[i] == '-' ? "" : std::string(1, sites[i]));
+      if (i >= 3) continue;
+      MetadataStatusAnswer::EtcdMember& member = quorum_.Add(name);
+      member.set_name(name);
+      member.set_answers(true);
+      MetadataStatusAnswer::Daemon& daemon = *quorum_.status.mutable_daemons()->rbegin();
+      daemon.set_name(name);
+      daemon.set_runs(true);
+      daemon.set_leads(i == 0);
+    }
+    Administer(&quorum_);
+    ASSERT_TRUE(cluster.CreateVolume("v", "default", uint64_t{1} << 40).ok());
+  }
+  template <class Request>
+  static Request Parsed(const std::string& text) {
+    Request request;
+    EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(text, &request)) << text;
+    return request;
+  }
+  template <class Request>
+  absl::Status Change(const std::string& text) {
+    const absl::Status status = Call<ChangeAnswer>(Parsed<Request>(text)).status();
+    Settle();
+    return status;
+  }
+  absl::StatusOr<WhatIfAnswer> WhatIf(const std::string& text) {
+    return Call<WhatIfAnswer>(Parsed<WhatIfRequest>(text));
+  }
+  StatusAnswer Status() { return Call<StatusAnswer>(StatusRequest()).value(); }
+  std::string Risk() {
+    const StatusAnswer status = Status();
+    const auto found = std::ranges::find(status.findings(), "data-at-risk", &Finding::kind);
+    return found == status.findings().end() ? "" : found->text();
+  }
+
+  Quorum quorum_;
+};
+
+TEST_F(LossesTest, TheLineFollowsWhatIsDownAndTheSummaryNamesTheCauseFirst) {
+  LayOut("---");
+  EXPECT_EQ(Status().survival().text(), "any one host");
+  cluster.node(3).Kill(/*refused=*/true);
+  cluster.Run(Duration::Seconds(5));
+  EXPECT_EQ(Status().survival().text(), "not every disk, and no host");
+  EXPECT_THAT(Status().summary(), testing::EndsWith("; node 3 is down: start it, or check its log "
+                                                    "(host c); 1 volume has fewer copies"));
+  EXPECT_EQ(WhatIf("hosts: 'b'")->volumes(0).effect(), WhatIfAnswer::WRITES_WAIT);
+  EXPECT_EQ(WhatIf("hosts: ['a', 'b']")->volumes(0).effect(), WhatIfAnswer::LOSES_DATA);
+}
+
+TEST_F(LossesTest, ASiteWithTheQuorumIsNotSurvived) {
+  LayOut("xyxy");
+  EXPECT_EQ(Status().survival().text(), "any one host, but not site x");
+  EXPECT_FALSE(WhatIf("sites: 'x'")->metadata_continues());
+  EXPECT_EQ(WhatIf("sites: 'x'")->volumes(0).effect(), WhatIfAnswer::STOPS);
+  EXPECT_TRUE(WhatIf("sites: 'y'")->survives());
+  EXPECT_FALSE(WhatIf("sites: 'y'")->metadata_has_spare());
+  EXPECT_TRUE(WhatIf("links {one: 'x' other: 'y'}")->survives());
+}
+
+TEST_F(LossesTest, ABrokenLinkBetweenFollowersEndsFailover) {
+  LayOut("---");
+  health::NoteUnreached(
+      "b", {"c:7488"}, [](const std::string&) { return true; }, quorum_.status);
+  health::AddOutlook(quorum_.status);
+  EXPECT_THAT(Status().warnings(),
+              testing::Contains("the link between b and c is broken: if a is lost, nothing can be "
+                                "changed"));
+  EXPECT_THAT(Status().survival().except(), ElementsAre("host a"));
+  const auto check = Parsed<MaintenanceStatusRequest>("node: 1 margins {metadata_spare_min: 0}");
+  EXPECT_FALSE(Call<MaintenanceStatusAnswer>(check)->may_stop());
+}
+
+TEST_F(LossesTest, APlannedRestartOfEtcdIsANote) {
+  LayOut("-");
+  quorum_.status.mutable_etcd(0)->set_answers(false);
+  quorum_.status.mutable_daemons(0)->set_restarts_member(true);
+  health::AddOutlook(quorum_.status);
+  EXPECT_TRUE(Status().healthy()) << Status().summary();
+  quorum_.status.mutable_daemons(0)->set_restarts_member(false);
+  health::AddOutlook(quorum_.status);
+  EXPECT_FALSE(Status().healthy());
+}
+
+TEST_F(LossesTest, UnknownPartsAreRefused) {
+  LayOut("---");
+  for (const char* text : {"hosts: 'z'", "disks: 4000", "racks: 'r'", "sites: 'x'", "witness: true",
+                           "links {one: 'a' other: 'z'}", "links {one: 'a' other: 'a'}"}) {
+    EXPECT_FALSE(WhatIf(text).ok()) << text;
+  }
+}
+
+TEST_F(LossesTest, ARiskIsAcceptedOnlyForThePlacementOfThatTime) {
+  LayOut("---");
+  EXPECT_EQ(Risk(), "");
+  ASSERT_EQ(Change<TemplateCreateRequest>("name: 'u' replication: 2 min_copies: 2"),
+            absl::OkStatus());
+  EXPECT_EQ(Risk(), "");  // It has no data.
+  ASSERT_TRUE(cluster.CreateVolume("w", "u").ok());
+  EXPECT_THAT(Risk(), HasSubstr("writes to template u would stop if host a or host b"));
+  ASSERT_EQ(Change<RiskAcceptRequest>("template_name: 'u' site: true"), absl::OkStatus());
+  EXPECT_NE(Risk(), "");
+  ASSERT_EQ(Change<RiskAcceptRequest>("template_name: 'u' host: true"), absl::OkStatus());
+  EXPECT_EQ(Risk(), "");
+  EXPECT_FALSE(Status().survival().any_host());
+  ASSERT_EQ(Change<TemplateUpdateRequest>("name: 'u' replication: 1 min_copies: 1 propagate: true"),
+            absl::OkStatus());
+  EXPECT_THAT(Risk(), HasSubstr("template u would lose data"));
+  ASSERT_EQ(Change<RiskAcceptRequest>("volume: 'w' host: true"), absl::OkStatus());
+  EXPECT_EQ(Risk(), "");
+  ASSERT_EQ(Change<RiskAcceptRequest>("template_name: 'u'"), absl::OkStatus());
+  EXPECT_NE(Risk(), "");
+  EXPECT_FALSE(Change<RiskAcceptRequest>("template_name: 'none' host: true").ok());
+}
+
+}  // namespace
+}  // namespace storpool::api

@@ -1,0 +1,131 @@
+// Findings about data that would not survive the loss of a host or a site although all is as its
+// template asks.
+#include <algorithm>
+#include <map>
+#include <set>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/health/sites.h"
+#include "lib/metadata/state/chains/accepted_risks.h"
+#include "lib/metadata/state/chains/placing.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
+#include "lib/model/cluster_level.h"
+
+namespace storpool::health {
+namespace {
+
+using NodesByDomain = std::map<std::string, metadata::NodeSet>;
+
+// Only those with disks, and none unless there are several.
+NodesByDomain WithDisks(const WhatIf& what_if, const std::map<std::string, HostNames>& domains) {
+  metadata::NodeSet with_disks = 0;
+  for (const auto& [id, record] : what_if.view().leader.state().disks()) {
+    with_disks |= metadata::OnlyNode(record.disk().node());
+  }
+  NodesByDomain found;
+  for (const auto& [name, hosts] : domains) {
+    if (const auto nodes = what_if.NodesOf(hosts) & with_disks; nodes != 0) found[name] = nodes;
+  }
+  return found.size() > 1 ? found : NodesByDomain();
+}
+
+struct Risk {
+  const WhatIf& what_if;
+  const Table& table;
+  uint32_t needed;
+  std::string kind;  // "host" or "site"
+  const Template* own() const {
+    return what_if.view().leader.state().FindTemplate(table.template_id());
+  }
+  // Its template, or one of the volumes with values of their own: the kind, and the name.
+  std::pair<std::string, std::string> Owner() const {
+    if (own() != nullptr) return {"template", own()->name()};
+    const auto is_snapshot = [](const WhatIf::Use& use) { return use.volume->snapshot(); };
+    const Volume& first = *std::ranges::min(what_if.UsesOf(table.id()), {}, is_snapshot).volume;
+    return {first.snapshot() ? "snapshot" : "volume", metadata::NameOf(first)};
+  }
+};
+
+void AddRemediesOfRisk(const Risk& risk, bool loses_data, FindingDraft& draft) {
+  const auto [noun, name] = risk.Owner();
+  if (!loses_data) {
+    draft.Remedy("accept writes to the copies that remain",
+                 {{"storpoolctl template $0 update minCopies 1",
+                   risk.own() != nullptr ? name : "TEMPLATE"}});
+  } else if (risk.table.replication() > 1) {
+    draft.Remedy(absl::StrCat("add disks of another ", risk.kind, "; the copies then spread"),
+                 {Do::SUPPLY_DRIVE,
+                  {"storpoolctl placementGroup $0 addDisk DISK_ID", risk.table.place_tail()}});
+  } else if (risk.own() != nullptr) {
+    draft.Remedy("keep more copies",
+                 {{"storpoolctl template $0 update replication 2 propagate", name}});
+  } else if (noun == "volume") {
+    draft.Remedy("keep more copies", {{"storpoolctl volume $0 update replication 2", name}});
+  }
+  Steps steps = {{"storpoolctl $0 $1 acceptRisk $2", noun, name, risk.kind}};
+  if (risk.what_if.view().leader.state().cluster_level() < model::kAcceptedRisksLevel) {
+    steps.insert(steps.begin(), "storpoolctl metadata level raise");
+  }
+  draft.Remedy("if that is intended, accept the risk", steps);
+}
+
+// True if the table has this risk.
+bool AddRisk(const Risk& risk, const NodesByDomain& domains, Findings& findings) {
+  const auto exposure = [&](uint32_t least) {
+    return risk.what_if.ExposureOf(risk.table.id(), metadata::Copies::kPlanned, domains, least);
+  };
+  WhatIf::Exposure exposed = exposure(risk.needed);
+  if (exposed.chains.empty() || risk.what_if.UsesOf(risk.table.id()).empty()) return false;
+  const WhatIf::Exposure lost = exposure(1);
+  const bool loses_data = !lost.chains.empty();
+  if (loses_data) exposed = lost;
+  const std::string subject = metadata::NameOfTable(risk.what_if.view().leader.state(), risk.table);
+  const std::string whom =
+      exposed.domains.size() > 3 ? "one " + risk.kind : absl::StrJoin(exposed.domains, " or ");
+  FindingDraft draft =
+      findings.Add(Finding::WARNING, "data-at-risk", subject,
+                   absl::StrCat(loses_data ? subject + " would lose data"
+                                           : "writes to " + subject + " would stop",
+                                " if ", whom, " were lost"));
+  draft
+      .Because(!loses_data ? absl::StrCat("its minCopies is ", risk.needed,
+                                          ", and fewer copies would remain")
+               : risk.table.replication() == 1
+                   ? "it keeps only one copy"
+                   : absl::StrCat("its placement groups do not let its copies spread over ",
+                                  risk.kind, "s"))
+      .Until("it would survive that, or the risk is accepted");
+  AddRemediesOfRisk(risk, loses_data, draft);
+  return true;
+}
+
+}  // namespace
+
+Findings OfRisks(const WhatIf& what_if, const Findings& known) {
+  const metadata::State& state = what_if.view().leader.state();
+  const NodesByDomain hosts = WithDisks(what_if, what_if.domains().hosts);
+  const NodesByDomain sites = WithDisks(what_if, what_if.domains().sites);
+  Findings findings;
+  for (const auto& [id, table] : state.tables()) {
+    const auto& planned = what_if.TopologyWith(metadata::Copies::kPlanned).tables->at(table.id());
+    const std::string subject = metadata::NameOfTable(state, table);
+    const auto says = [&](std::initializer_list<const char*> kinds) {
+      return std::ranges::any_of(known.all(), [&](const Finding& finding) {
+        return finding.subject() == subject && std::ranges::count(kinds, finding.kind()) > 0;
+      });
+    };
+    if (planned.lineages == 0 || says({"too-few-hosts", "mirrors-share-fault-set"})) continue;
+    const AcceptedRisk accepted = metadata::AcceptedRiskOf(table, planned.needed);
+    // Whoever accepts the loss of a host has accepted that of its site.
+    if (accepted.host() || AddRisk({what_if, table, planned.needed, "host"}, hosts, findings)) {
+      continue;
+    }
+    if (accepted.site() || says({"mirrors-in-too-few-sites", "site-loss-stops-writes"})) continue;
+    AddRisk({what_if, table, planned.needed, "site"}, sites, findings);
+  }
+  return findings;
+}
+
+}  // namespace storpool::health

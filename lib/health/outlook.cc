@@ -1,0 +1,125 @@
+// What the votes of metadata mean for people: the outlook, and links that are broken.
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/health/metadata_health.h"
+#include "lib/health/voting.h"
+
+namespace storpool::health {
+namespace {
+
+bool IsRestarting(const MetadataStatusAnswer& status) {
+  return std::ranges::any_of(status.daemons(), &MetadataStatusAnswer::Daemon::restarts_member);
+}
+
+// Empty if changes are possible.
+std::string WhyNothingChanges(const MetadataStatusAnswer& status) {
+  if (HasEtcdAlarm(status, "NOSPACE")) return "etcd is full";
+  if (HasEtcdAlarm(status, "CORRUPT")) return "the etcd members have inconsistent data";
+  if (status.etcd().empty() || std::ranges::any_of(status.etcd(), Votes) || IsRestarting(status)) {
+    return "";
+  }
+  const auto answering =
+      std::ranges::count_if(status.etcd(), &MetadataStatusAnswer::EtcdMember::answers);
+  return absl::StrCat("etcd has no quorum: ", answering, " of ", status.etcd_size(),
+                      " members answer");
+}
+
+// The parts of which metadata cannot lose one, for people.
+std::string WhoIsNeeded(const MetadataStatusAnswer& status, const Voting& voting) {
+  const bool has_cut = std::ranges::any_of(
+      status.daemons(), [](const auto& daemon) { return !daemon.unreached().empty(); });
+  if (!has_cut) {
+    if (voting.Votes() > QuorumOf(status)) return "the leader";
+    return std::ranges::count_if(status.daemons(), CanTakeOver) > 1
+               ? "one more etcd member"
+               : "one more daemon or etcd member";
+  }
+  std::vector<std::string> names;
+  for (size_t i = 0; i < voting.parts().size(); ++i) {
+    Voting after = voting;
+    if (after.Lose([&](const Voting::Part& part) { return &part == &after.parts()[i]; })
+            .Continues()) {
+      continue;
+    }
+    const Voting::Part& part = voting.parts()[i];
+    names.push_back(part.daemon != nullptr ? NameOfDaemon(*part.daemon) : "etcd at " + part.ip);
+  }
+  return absl::StrJoin(names, " or ");
+}
+
+std::string WhatMayBeLost(const MetadataStatusAnswer& status) {
+  if (IsRestarting(status)) return "an etcd member is restarting as planned";
+  const Voting voting(status);
+  const int spare = voting.Spare();
+  if (spare > 1) return absl::StrCat("any ", spare, " may be lost");
+  if (spare == 1) return "any one may be lost";
+  return absl::StrCat("if ", WhoIsNeeded(status, voting), " is lost, nothing can be changed");
+}
+
+void AddLinkWarnings(MetadataStatusAnswer& status) {
+  const auto& daemons = status.daemons();
+  std::set<std::pair<int, int>> links;
+  for (int from = 0; from < daemons.size(); ++from) {
+    for (const std::string& name : daemons[from].unreached()) {
+      const auto to = std::ranges::find(daemons, name, &MetadataStatusAnswer::Daemon::name);
+      const auto index = static_cast<int>(to - daemons.begin());
+      if (to == daemons.end() || !links.insert(std::minmax(from, index)).second) continue;
+      const std::string ends = NameOfDaemon(daemons[from]) + " and " + NameOfDaemon(*to);
+      AddWarning(
+          {.text = absl::StrCat("the link between ", ends, " is broken: ", status.outlook()),
+           .cause = absl::StrCat("both metadata daemons run, but that at ", daemons[from].address(),
+                                 " does not reach the etcd ports "
+                                 "of that at ",
+                                 to->address()),
+           .ends = "the link has worked for some seconds",
+           .remedy = "fix the network between them (firewall, routes, cables)",
+           .steps = {remedy::Do::REPAIR_NETWORK},
+           .kind = "metadata-link",
+           .subject = ends},
+          status);
+    }
+  }
+}
+
+}  // namespace
+
+void NoteUnreached(const std::string& daemon, const std::vector<std::string>& addresses,
+                   absl::FunctionRef<bool(const std::string& address)> is_settled,
+                   MetadataStatusAnswer& status) {
+  auto& daemons = *status.mutable_daemons();
+  const auto from = std::ranges::find(daemons, daemon, &MetadataStatusAnswer::Daemon::name);
+  if (from == daemons.end() || !from->runs()) return;
+  for (MetadataStatusAnswer::EtcdMember& member : *status.mutable_etcd()) {
+    if (std::ranges::count(addresses, member.address()) == 0) continue;
+    member.add_unreached_from(daemon);
+    if (status.etcd_is_own() && member.answers() && member.name() != daemon &&
+        is_settled(member.address())) {
+      from->add_unreached(member.name());
+    }
+  }
+}
+
+void AddOutlook(MetadataStatusAnswer& status) {
+  const std::string why = WhyNothingChanges(status);
+  status.set_stands_still(!why.empty());
+  status.set_outlook(why.empty() ? WhatMayBeLost(status) : "nothing can be changed now: " + why);
+  AddLinkWarnings(status);
+}
+
+std::string NameOfDaemon(const MetadataStatusAnswer::Daemon& daemon) {
+  if (daemon.host().empty()) return "the metadata daemon at " + daemon.address();
+  return (daemon.witness() ? "the witness " : "") + daemon.host();
+}
+
+bool IsCutFromLeader(const MetadataStatusAnswer& status,
+                     const MetadataStatusAnswer::Daemon& daemon) {
+  const auto leader = std::ranges::find_if(status.daemons(), &MetadataStatusAnswer::Daemon::leads);
+  return daemon.runs() && leader != status.daemons().end() &&
+         std::ranges::count(daemon.unreached(), leader->name()) > 0;
+}
+
+}  // namespace storpool::health
