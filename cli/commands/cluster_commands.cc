@@ -65,6 +65,9 @@ absl::StatusOr<Output> ShowCluster(Session& session, const Arguments& arguments)
   if (!answer.ok()) return answer.status();
   std::string text = answer->summary() + "\n";
   text += FindingLines(*answer);
+  if (!answer->survival().text().empty()) {
+    absl::StrAppend(&text, "  survives the loss of: ", answer->survival().text(), "\n");
+  }
   if (answer->encrypts()) {
     absl::StrAppend(&text, "  encryption is on: ", answer->unencrypted_connections(),
                     " unencrypted connections\n");
@@ -154,7 +157,8 @@ std::vector<Command> ClusterCommands() {
                        .kind = Kind::kFlag,
                        .help = "For monitoring: exit with 0 if healthy, 4 if not, and another code "
                                "if the state is unknown."}},
-       .details = "Prints a summary line, then further problems, warnings, and the ten newest "
+       .details = "Prints a summary line, then further problems, warnings, what loss the cluster "
+                  "survives (see whatIf), and the ten newest "
                   "alarms of the last day (times in UTC). Without check, the exit code is 0 "
                   "whenever metadata answers. Run explain for remedies.",
        .run = ShowCluster},

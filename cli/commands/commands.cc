@@ -28,9 +28,10 @@ std::vector<Command> AllCommands() {
                         VolumeCommands,         VolumeStatusCommands,   SpaceCommands,
                         VolumeChangeCommands,   TrashCommands,          SnapshotCommands,
                         ImageCommands,          AttachCommands,         RelocatorCommands,
-                        AccessCommands,         TokenCommands,          ProjectCommands,
-                        SecretCommands,         AuditCommands,          IscsiListCommands,
-                        IscsiPortalCommands,    IscsiInitiatorCommands, IscsiTargetCommands}) {
+                        LossCommands,           AccessCommands,         TokenCommands,
+                        ProjectCommands,        SecretCommands,         AuditCommands,
+                        IscsiListCommands,      IscsiPortalCommands,    IscsiInitiatorCommands,
+                        IscsiTargetCommands}) {
     std::vector<Command> some = commands();
     all.insert(all.end(), std::make_move_iterator(some.begin()),
                std::make_move_iterator(some.end()));

@@ -15,6 +15,7 @@ std::vector<Command> HostCommands();
 std::vector<Command> HealthCommands();
 std::vector<Command> TopCommands();
 std::vector<Command> BenchCommands();
+std::vector<Command> LossCommands();
 std::vector<Command> MaintenanceCommands();
 std::vector<Command> RecoverCommands();
 std::vector<Command> SetupCommands();

@@ -80,8 +80,13 @@ absl::StatusOr<Output> Explain(Session& session, const Arguments&) {
   if (!status.ok()) return status.status();
   json::Json data = json::Json::array();
   std::string text;
-  for (const Finding& finding : status->findings()) {
-    data.push_back(json::JsonOf(finding));
+  for (const Finding& finding : status->findings()) data.push_back(json::JsonOf(finding));
+  std::vector<Finding> findings(status->findings().begin(), status->findings().end());
+  // The reasons have their causes first.
+  std::ranges::stable_sort(findings, {}, [&status](const Finding& finding) {
+    return std::ranges::find(status->reasons(), finding.text()) - status->reasons().begin();
+  });
+  for (const Finding& finding : findings) {
     if (!finding.detail_of().empty()) continue;
     absl::StrAppend(&text, text.empty() ? "" : "\n",
                     ExplanationOf(finding, *status, session.world.now_seconds()));

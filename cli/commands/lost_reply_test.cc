@@ -206,6 +206,7 @@ struct Script {
     Change<HostUpdateRequest>("name: 'new' rack: 'r'");
     Change<HostRemoveRequest>("name: 'new' force: true");
     Change<HostForgetRequest>("name: 'new'");
+    Change<RiskAcceptRequest>("template_name: 't' host: true");
     Change<MaintenanceSetRequest>("node: 4 duration_seconds: 600");
     Change<MaintenanceCompleteRequest>("node: 4");
     Change<DiskAddRequest>("node: 4 path: '/dev/sdb'");

@@ -109,6 +109,9 @@ std::vector<Topic> ClusterTopics() {
       {{"requirements", "firewall", "ports"},
        "Run doctor on each machine to check its settings and that it can reach the nodes' ports.",
        {"doctor", "service list"}},
+      {{"redundancy", "survive", "fault tolerance"},
+       "status says what loss the cluster survives; whatIf answers for any other.",
+       {"status", "whatIf", "template NAME acceptRisk LOSS"}},
       {{"reboot", "shut down"},
        "Put a node into maintenance before you stop it. One command stops the "
        "whole cluster.",

@@ -61,6 +61,9 @@ void Fill(FakeAdmin&, const GovernorStatusRequest&, GovernorStatusAnswer& answer
 void Fill(FakeAdmin&, const MaintenanceStatusRequest& request, MaintenanceStatusAnswer& answer) {
   answer = FaultToleranceOf(request.node());
 }
+void Fill(FakeAdmin&, const WhatIfRequest& request, WhatIfAnswer& answer) {
+  answer = EffectsOfLoss(request);
+}
 void Fill(FakeAdmin&, const HostListRequest& request, HostListAnswer& answer) {
   answer = HostsNamed(request.name());
 }

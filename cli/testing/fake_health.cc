@@ -58,6 +58,27 @@ MaintenanceStatusAnswer FaultToleranceOf(uint32_t node) {
   return answer;
 }
 
+WhatIfAnswer EffectsOfLoss(const WhatIfRequest& request) {
+  WhatIfAnswer answer;
+  answer.set_generation(7);
+  answer.set_metadata_continues(true);
+  answer.set_survives(request.disks_size() == 1);
+  answer.set_summary(answer.survives() ? "every volume would be served" : "2 would be affected");
+  if (answer.survives()) return answer;
+  answer.add_causes("fewer copies remain than minCopies asks for");
+  answer.add_cut_off_hosts("store2");
+  answer.set_lose_data(1);
+  answer.set_writes_wait(1);
+  WhatIfAnswer::OfVolume& lost = *answer.add_volumes();
+  lost.set_name("scratch");
+  lost.set_effect(WhatIfAnswer::LOSES_DATA);
+  WhatIfAnswer::OfVolume& waiting = *answer.add_volumes();
+  waiting.set_name("db");
+  waiting.set_effect(WhatIfAnswer::WRITES_WAIT);
+  waiting.set_uncertain(true);
+  return answer;
+}
+
 MaintenanceListAnswer NodesInMaintenance() {
   MaintenanceListAnswer answer;
   for (const uint32_t node : {1, 2}) {

@@ -13,6 +13,8 @@ void AddExplanations(StatusAnswer& status);
 GovernorStatusAnswer WorkOfGovernor();
 // Only node 1 may be stopped.
 MaintenanceStatusAnswer FaultToleranceOf(uint32_t node);
+// Only the loss of a single disk is survived.
+WhatIfAnswer EffectsOfLoss(const WhatIfRequest& request);
 MaintenanceListAnswer NodesInMaintenance();
 // Only the one of this name, unless it is empty.
 HostListAnswer HostsNamed(const std::string& name);
