@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "bindings/c/arguments.h"
 #include "bindings/c/findings.h"
@@ -61,6 +62,30 @@ sp_work WorkOf(const GovernorStatusAnswer::Work& work) {
           work.has_left_seconds() ? static_cast<int64_t>(work.left_seconds()) : -1};
 }
 
+// False if it is no part.
+bool AddLostPart(const sp_part& part, WhatIfRequest& request) {
+  const std::string name = Text(part.name);
+  uint32_t disk = 0;
+  if (part.kind == SP_PART_DISK && absl::SimpleAtoi(name, &disk)) {
+    request.add_disks(disk);
+  } else if (part.kind == SP_PART_HOST) {
+    request.add_hosts(name);
+  } else if (part.kind == SP_PART_RACK) {
+    request.add_racks(name);
+  } else if (part.kind == SP_PART_SITE) {
+    request.add_sites(name);
+  } else if (part.kind == SP_PART_WITNESS) {
+    request.set_witness(true);
+  } else if (part.kind == SP_PART_LINK) {
+    WhatIfRequest::Link& link = *request.add_links();
+    link.set_one(name);
+    link.set_other(Text(part.other));
+  } else {
+    return false;
+  }
+  return true;
+}
+
 }  // namespace
 
 int FindDisk(sp_cluster* cluster, uint32_t id, DiskInfo& found) {
@@ -85,8 +110,49 @@ int sp_health_stat(sp_cluster* cluster, sp_health_visitor visit, void* context) 
   std::vector<sp_finding> findings;
   for (const Finding& finding : status.findings()) findings.push_back(views.Of(finding));
   const sp_health health = {status.healthy(), status.summary().c_str(), findings.data(),
-                            findings.size()};
+                            findings.size(), status.survival().text().c_str()};
   return visit(context, &health);
+}
+
+int sp_what_if(sp_cluster* cluster, const sp_part* lost, size_t count, sp_outcome_visitor visit,
+               void* context) {
+  if (cluster == nullptr) return Missing("cluster");
+  if (visit == nullptr) return Missing("visit");
+  if (lost == nullptr && count > 0) return Missing("lost");
+  WhatIfRequest request;
+  for (size_t i = 0; i < count; ++i) {
+    if (AddLostPart(lost[i], request)) continue;
+    return cluster->Failed(absl::InvalidArgumentError(
+        absl::StrCat("part ", i, " has an unknown kind, or is a disk whose name is no number")));
+  }
+  WhatIfAnswer answer;
+  if (const int error = Command(cluster, request, answer)) return error;
+  std::vector<sp_affected> volumes;
+  for (const WhatIfAnswer::OfVolume& one : answer.volumes()) {
+    volumes.push_back({one.name().c_str(), one.effect(), one.uncertain(), one.already()});
+  }
+  std::vector<const char*> hosts;
+  for (const std::string& host : answer.cut_off_hosts()) hosts.push_back(host.c_str());
+  const sp_outcome outcome = {answer.survives(),
+                              answer.metadata_continues(),
+                              answer.summary().c_str(),
+                              volumes.data(),
+                              volumes.size(),
+                              hosts.data(),
+                              hosts.size()};
+  return visit(context, &outcome);
+}
+
+int sp_template_accept_risk(sp_cluster* cluster, const char* name, int kind) {
+  if (cluster == nullptr) return Missing("cluster");
+  if (kind != 0 && kind != SP_PART_HOST && kind != SP_PART_SITE) {
+    return cluster->Failed(absl::InvalidArgumentError("only a host or a site can be accepted"));
+  }
+  RiskAcceptRequest request;
+  request.set_template_name(Text(name));
+  request.set_host(kind == SP_PART_HOST);
+  request.set_site(kind == SP_PART_SITE);
+  return Command(cluster, request);
 }
 
 int sp_space_stat(sp_cluster* cluster, const char* template_name, sp_space* space) {

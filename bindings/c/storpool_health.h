@@ -40,11 +40,64 @@ typedef struct sp_health {
   const char* summary;
   const sp_finding* findings; /* the worst first */
   size_t finding_count;
+  const char* survives; /* "any one host, or either site"; empty if that is not known */
 } sp_health;
 
 typedef int (*sp_health_visitor)(void* context, const sp_health* health);
 
 int sp_health_stat(sp_cluster* cluster, sp_health_visitor visit, void* context);
+
+/* ------------------------------------------------------------------------------------- losses */
+
+enum sp_part_kind {
+  SP_PART_DISK = 1, /* its name is its id */
+  SP_PART_HOST = 2,
+  SP_PART_RACK = 3,
+  SP_PART_SITE = 4,
+  SP_PART_WITNESS = 5, /* it needs no name */
+  SP_PART_LINK = 6     /* between the hosts or sites `name` and `other` */
+};
+
+typedef struct sp_part {
+  int kind;
+  const char* name;
+  const char* other;
+} sp_part;
+
+enum sp_effect {
+  SP_WRITES_WAIT = 1, /* it has fewer copies than its template's minCopies */
+  SP_STOPS = 2,
+  SP_LOSES_DATA = 3
+};
+
+typedef struct sp_affected {
+  const char* name; /* of a volume or snapshot */
+  int effect;       /* at worst */
+  int uncertain;    /* a resync or an election may spare it */
+  int already;      /* it is so without the loss, too */
+} sp_affected;
+
+typedef struct sp_outcome {
+  int survives; /* no volume or snapshot is affected */
+  int metadata_continues;
+  const char* summary;
+  const sp_affected* volumes; /* at most 10,000 */
+  size_t volume_count;
+  const char* const* cut_off_hosts; /* whose guests may wait */
+  size_t cut_off_host_count;
+} sp_outcome;
+
+typedef int (*sp_outcome_visitor)(void* context, const sp_outcome* outcome);
+
+/* What if all these parts were lost at once, besides what is down already? Changes nothing. */
+int sp_what_if(sp_cluster* cluster, const sp_part* lost, size_t count, sp_outcome_visitor visit,
+               void* context);
+
+/*
+ * Ends the warning that a template would not survive the loss of SP_PART_HOST or SP_PART_SITE. 0
+ * brings it back. Needs feature level 6.
+ */
+int sp_template_accept_risk(sp_cluster* cluster, const char* name, int kind);
 
 /* ----------------------------------------------------------------------------- space and load */
 

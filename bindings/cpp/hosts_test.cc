@@ -73,6 +73,19 @@ TEST_F(HostsTest, TwoWithAWitnessSurviveTheFirst) {
       .value()
       .Write(0, Block('a'))
       .value();
+  Await([&] { return second.cluster().GetHealth().value().survives == "any one host"; });
+  const std::vector<DiskStatus> disks = second.cluster().ListDiskStatus().value();
+  const Part one = {Part::Kind::kHost, disks.front().host};
+  EXPECT_TRUE(second.cluster().WhatIf({one}).value().survives);
+  const LossOutcome without_quorum = second.cluster().WhatIf({one, {Part::Kind::kWitness}}).value();
+  EXPECT_FALSE(without_quorum.metadata_continues);
+  EXPECT_EQ(without_quorum.volumes.at(0).effect, LossOutcome::Effect::kStops);
+  const LossOutcome both =
+      second.cluster().WhatIf({one, {Part::Kind::kDisk, std::to_string(disks.back().id)}}).value();
+  EXPECT_EQ(both.volumes.at(0).effect, LossOutcome::Effect::kLosesData);
+  EXPECT_FALSE(second.cluster().WhatIf({{Part::Kind::kDisk, "sdb"}}));
+  EXPECT_TRUE(second.cluster().AcceptRisk("default", Part::Kind::kSite));
+  EXPECT_FALSE(second.cluster().AcceptRisk("default", Part::Kind::kRack));
   first.reset();
 
   const Volume volume = second.cluster().GetVolume("db").value();

@@ -209,6 +209,13 @@ class BlockTest(unittest.TestCase):
             next(one for one in watch
                  if one.type == "finding-ended" and one.finding.kind == "disk-ejected")
 
+    def test_what_if(self):
+        self.assertTrue(self.cluster.what_if().survives)
+        outcome = self.cluster.what_if(disks=[disk.id for disk in self.cluster.disks()])
+        effects = {one.name: one.effect for one in outcome.volumes}
+        self.assertEqual(effects[self.name], "LOSES_DATA")
+        self.assertIn("disk", self.cluster.health().survives)
+
     def test_backups(self):
         locations = self.enterContext(tempfile.TemporaryDirectory())
         os.mkdir(locations + "/data")

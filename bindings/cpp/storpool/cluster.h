@@ -136,6 +136,21 @@ class Cluster {
     return detail::Single(
         detail::Collect<Health>(detail::ToHealth, sp_health_stat, native_handle()));
   }
+  // What if all these were lost at once? Changes nothing.
+  Result<LossOutcome> WhatIf(const std::vector<Part>& lost) const {
+    std::vector<sp_part> parts;
+    parts.reserve(lost.size());
+    for (const Part& part : lost) {
+      parts.push_back({static_cast<int>(part.kind), part.name.c_str(), part.other.c_str()});
+    }
+    return detail::Single(detail::Collect<LossOutcome>(
+        detail::ToLossOutcome, sp_what_if, native_handle(), parts.data(), parts.size()));
+  }
+  // Ends the warning that a template would not survive the loss of kHost or kSite; kNone undoes it.
+  Result<> AcceptRisk(const std::string& template_name, Part::Kind loss) const {
+    return detail::Check(
+        sp_template_accept_risk(native_handle(), template_name.c_str(), static_cast<int>(loss)));
+  }
   // For the data of a template's volumes. Without one: on all disks, with every copy counted.
   Result<Space> GetSpace(const std::string& template_name = {}) const {
     return detail::Fetch<Space>(sp_space_stat, native_handle(), template_name.c_str());

@@ -36,6 +36,36 @@ struct Health {
   bool healthy = false;
   std::string summary;
   std::vector<Finding> findings;  // the worst first
+  std::string survives = {};      // "any one host, or either site"
+};
+
+// Something that can be lost.
+struct Part {
+  enum class Kind {
+    kNone = 0,
+    kDisk = SP_PART_DISK,
+    kHost = SP_PART_HOST,
+    kRack = SP_PART_RACK,
+    kSite = SP_PART_SITE,
+    kWitness = SP_PART_WITNESS,
+    kLink = SP_PART_LINK,
+  };
+  Kind kind = Kind::kNone;
+  std::string name = {}, other = {};
+};
+
+// Of a loss.
+struct LossOutcome {
+  enum class Effect { kWritesWait = SP_WRITES_WAIT, kStops = SP_STOPS, kLosesData = SP_LOSES_DATA };
+  struct Affected {
+    std::string name;
+    Effect effect = Effect::kStops;
+    bool uncertain = false, already = false;
+  };
+  bool survives = false, metadata_continues = false;
+  std::string summary;
+  std::vector<Affected> volumes;
+  std::vector<std::string> cut_off_hosts;
 };
 
 using Space = sp_space;
@@ -99,7 +129,19 @@ inline Finding ToFinding(const sp_finding* f) {
           ToVector(f->remedies, f->remedy_count, convert)};
 }
 inline Health ToHealth(const sp_health* h) {
-  return {h->healthy != 0, h->summary, ToVector(h->findings, h->finding_count, ToFinding)};
+  return {h->healthy != 0, h->summary, ToVector(h->findings, h->finding_count, ToFinding),
+          h->survives};
+}
+inline LossOutcome ToLossOutcome(const sp_outcome* o) {
+  const auto convert = [](const sp_affected* a) {
+    return LossOutcome::Affected{a->name, LossOutcome::Effect{a->effect}, a->uncertain != 0,
+                                 a->already != 0};
+  };
+  return {o->survives != 0,
+          o->metadata_continues != 0,
+          o->summary,
+          ToVector(o->volumes, o->volume_count, convert),
+          {o->cut_off_hosts, o->cut_off_hosts + o->cut_off_host_count}};
 }
 inline Work ToWork(const sp_work* w) {
   return {

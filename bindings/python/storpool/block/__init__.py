@@ -22,11 +22,13 @@ from ._errors import (
 from ._file import File
 from ._native import Extent
 from ._reports import (
+    Affected,
     Backup,
     Disk,
     Finding,
     Health,
     Load,
+    LossOutcome,
     Progress,
     Remedy,
     Schedule,
@@ -39,9 +41,9 @@ from ._volumes import Info, Snapshot, Snapshots, Trash, Volume, Volumes
 from ._watch import Event, Watch
 
 __all__ = [
-    "AccessDeniedError", "AlreadyExistsError", "AsyncDevice", "Backup", "Backups", "BusyError",
-    "Cluster", "Disk", "Error", "Event", "Extent", "FencedError", "File", "Finding", "Health",
-    "Info", "InvalidArgumentError", "Job", "Load", "NoSpaceError", "NotFoundError", "Progress",
-    "Remedy", "Schedule", "Smart", "Snapshot", "Snapshots", "Space", "TimedOutError", "Trash",
-    "TrashedVolume", "Volume", "Volumes", "Watch", "Work", "connect",
+    "AccessDeniedError", "Affected", "AlreadyExistsError", "AsyncDevice", "Backup", "Backups",
+    "BusyError", "Cluster", "Disk", "Error", "Event", "Extent", "FencedError", "File", "Finding",
+    "Health", "Info", "InvalidArgumentError", "Job", "Load", "LossOutcome", "NoSpaceError",
+    "NotFoundError", "Progress", "Remedy", "Schedule", "Smart", "Snapshot", "Snapshots", "Space",
+    "TimedOutError", "Trash", "TrashedVolume", "Volume", "Volumes", "Watch", "Work", "connect",
 ]

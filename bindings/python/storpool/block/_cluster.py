@@ -4,12 +4,13 @@ from __future__ import annotations
 import ctypes
 import json
 import os
+from collections.abc import Sequence
 from typing import Any
 
 from . import _native
 from ._backups import Backups
 from ._handle import Handle
-from ._reports import Disk, Health, Load, Space, Work, read
+from ._reports import Disk, Health, Load, LossOutcome, Space, Work, read
 from ._volumes import Snapshots, Trash, Volumes
 from ._watch import Watch
 
@@ -39,6 +40,14 @@ class Cluster:
 
     def health(self) -> Health:
         return read(Health, self.call("Status"))
+
+    def what_if(self, *, disks: Sequence[int] = (), hosts: Sequence[str] = (),
+                racks: Sequence[str] = (), sites: Sequence[str] = (), witness: bool = False,
+                links: Sequence[tuple[str, str]] = ()) -> LossOutcome:
+        """What if all these were lost at once? A link joins hosts or sites. Changes nothing."""
+        return read(LossOutcome, self.call(
+            "WhatIf", disks=list(disks), hosts=list(hosts), racks=list(racks), sites=list(sites),
+            witness=witness, links=[{"one": one, "other": other} for one, other in links]))
 
     def space(self, template: str | None = None) -> Space:
         """For the data of a template's volumes; without one on all disks, with every copy."""

@@ -67,6 +67,25 @@ class Health:
     healthy: bool
     summary: str
     findings: list[Finding]  # the worst first
+    # "any one host, or either site"
+    survives: str = dataclasses.field(default="", metadata={"path": "survival.text"})
+
+
+@dataclasses.dataclass(frozen=True)
+class Affected:
+    name: str  # of a volume or snapshot
+    effect: str  # at worst: "WRITES_WAIT", "STOPS" or "LOSES_DATA"
+    uncertain: bool  # a resync or an election may spare it
+    already: bool  # it is so without the loss, too
+
+
+@dataclasses.dataclass(frozen=True)
+class LossOutcome:
+    survives: bool  # no volume or snapshot is affected
+    summary: str
+    volumes: list[Affected]
+    metadata_continues: bool = at("metadataContinues")
+    cut_off_hosts: list[str] = at("cutOffHosts")  # whose guests may wait
 
 
 @dataclasses.dataclass(frozen=True)
