@@ -48,7 +48,7 @@ Cluster::Cluster(ClusterOptions options)
             kSecret,
             options_.guests},
       load_(world_, options_.load, events_),
-      metadata_(site_, options_.metadata_daemons),
+      metadata_(site_, options_.metadata_daemons, options_.layout != Layout::kNoSites),
       client_(site_, ClientId(1), [this](const std::string& volume) -> ClientUser* {
         if (volume == "v") return &load_;
         if (volume == "w") return &*other_load_;
@@ -157,9 +157,7 @@ void Cluster::MakeKeyrings() {
       [this](const std::string& host) { return site_.KeyringOf(host)->token_digest(); });
 }
 
-absl::Status Cluster::SetUp() {
-  if (options_.keyrings) MakeKeyrings();
-  for (auto& node : nodes_) node->Format();
+absl::Status Cluster::StartMetadata() {
   metadata_.Start();
   metadata::Command init;
   init.mutable_init()->set_uuid(std::string(site_.cluster.begin(), site_.cluster.end()));
@@ -168,7 +166,13 @@ absl::Status Cluster::SetUp() {
   SP_RETURN_IF_ERROR(metadata_.Do(init).status());
   metadata::Command raise;
   raise.mutable_raise_cluster_level()->set_to(options_.level);
-  if (options_.level != 0) SP_RETURN_IF_ERROR(metadata_.Do(raise).status());
+  return options_.level == 0 ? absl::OkStatus() : metadata_.Do(raise).status();
+}
+
+absl::Status Cluster::SetUp() {
+  if (options_.keyrings) MakeKeyrings();
+  for (auto& node : nodes_) node->Format();
+  SP_RETURN_IF_ERROR(StartMetadata());
   SP_RETURN_IF_ERROR(NameSites());
   metadata::Command lock;
   lock.mutable_lock();
@@ -335,6 +339,7 @@ void Cluster::Heal() {
   lateness_.clear();
   control_.EndLateness();
   control_.EndCuts();
+  metadata_.EndCutsOfMembers();
   world_.SetWallClockError(0);
   for (auto& [id, disk] : site_.disks) disk.is_full = false;
   network_.ClearFaults();

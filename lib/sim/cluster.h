@@ -86,6 +86,8 @@ class Cluster {
 
   // Formats disks, starts everything, makes the volume and attaches it.
   absl::Status SetUp();
+  // Only its first step: starts metadata, and makes a cluster of it.
+  absl::Status StartMetadata();
 
   World& world() { return world_; }
   Site& site() { return site_; }

@@ -14,6 +14,7 @@ namespace {
 constexpr Duration kConnectAgain = Duration::Millis(50);
 constexpr Duration kSilence = Duration::Seconds(2);  // then another daemon may lead
 constexpr Duration kVisitEvery = Duration::Seconds(2);
+constexpr Duration kVisitInDoubtEvery = Duration::Millis(750);
 constexpr Duration kPauseAfterRefusal = Duration::Seconds(1);
 
 }  // namespace
@@ -132,8 +133,12 @@ class ControlNetwork::Link final : public control::MetadataLink {
 
   // By a second link, which lives until the next visit.
   void Visit() {
-    visit_.StartIn(kVisitEvery);
-    const std::vector<std::string> hosts = history_.AddressesToVisit(network_.metadata_hosts_);
+    visit_.StartIn(is_in_doubt_ ? kVisitInDoubtEvery : kVisitEvery);
+    std::vector<std::string> hosts = history_.AddressesToVisit(network_.metadata_hosts_);
+    if (is_in_doubt_) {
+      hosts = network_.metadata_hosts_;
+      std::erase(hosts, at_);
+    }
     visitor_.reset();
     if (hosts.empty() || !history_.has_leader()) return;
     const auto place = network_.metadata_.find(hosts[visits_++ % hosts.size()]);
@@ -146,7 +151,8 @@ class ControlNetwork::Link final : public control::MetadataLink {
   }
   void OnVisited(const std::string& host, const FromMetadata& message) {
     if (!message.has_side()) return;
-    if (const auto report = history_.OnVisited(host, message.side())) Send(*report);
+    if (const auto report = history_.OnVisited(host, message.side())) return Send(*report);
+    if (is_in_doubt_ && host != at_) Leave();
   }
 
   void Connect() {
@@ -179,6 +185,10 @@ class ControlNetwork::Link final : public control::MetadataLink {
     if (!visit_.active() && (message.has_side() || message.registered().has_side())) {
       visit_.StartIn(kVisitEvery);
     }
+    if (message.has_alive()) {
+      if (message.alive().in_doubt() && !is_in_doubt_) visit_.StartIn(Duration());
+      is_in_doubt_ = message.alive().in_doubt();
+    }
     highest_term_ = std::max(highest_term_, term);
     if (has_others()) silence_.StartIn(kSilence);
     if (!message.has_alive()) handler_->OnLinkMessage(message);
@@ -192,6 +202,7 @@ class ControlNetwork::Link final : public control::MetadataLink {
   void Down() {
     if (owner_ != nullptr) return;
     history_.OnLinkDown();
+    is_in_doubt_ = false;
     silence_.Stop();
     const bool was_up = std::exchange(up_, false);
     retry_.StartIn(std::exchange(was_refused_, false) ? kPauseAfterRefusal : kConnectAgain);
@@ -212,7 +223,8 @@ class ControlNetwork::Link final : public control::MetadataLink {
   size_t visits_ = 0;
   std::string at_;  // the metadata host of the last connection
   bool was_refused_ = false;
-  size_t next_ = 0;  // of metadata's hosts
+  bool is_in_doubt_ = false;  // as the leader says
+  size_t next_ = 0;           // of metadata's hosts
   uint64_t highest_term_ = 0;
   Handler* handler_ = nullptr;
   PeerEnd* peer_ = nullptr;

@@ -129,6 +129,7 @@ constexpr auto kFeatureRows = [] {
       // A rollback takes back the changes that it checks.
       {kDashboard, "dashboard", 35, "a user views and changes volumes in the dashboard; changes",
        {}, {kOldLevel, kRollbacks}},
+      {kLosses, "losses", 15, "first, a cluster of a drawn layout has losses (loss_run.h); losses"},
   });
   // clang-format on
 }();

@@ -99,6 +99,7 @@ enum class Feature : uint8_t {
   kIncident,
   kSecondWriters,
   kDashboard,
+  kLosses,
   kCount,
 };
 

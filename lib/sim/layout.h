@@ -13,6 +13,7 @@ enum class Layout {
   kTwoHosts,  // and a witness
   kTwoSites,  // and a witness
   kThreeSites,
+  kListed,  // in Site::machines, by host_cluster.h; the rest of this file does not apply
 };
 
 inline constexpr int kPlaceCount = 3;

@@ -15,6 +15,7 @@
 #include "lib/metadata/state/core/keys.h"
 #include "lib/metadata/state/restore/backup.h"
 #include "lib/server/metadata_daemon/daemon.h"
+#include "lib/sim/metadata_group.h"
 #include "storpool/v1/metadata_log.pb.h"
 
 namespace storpool::sim {
@@ -92,7 +93,7 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
     server::Daemon::Settings settings;
     settings.self = {.address = host_, .version = "sim"};
     if (site.layout != Layout::kNoSites && host_ != kFormer) {
-      settings.self.host = MachineOf(site.layout, host_);
+      settings.self.host = site.HostOf(host_);
     }
     if (const SimKeyring* keyring = site.KeyringOf(ControlNetwork::kMetadata)) {
       settings.leader.keys = settings.self.keys = [keyring] { return keyring->keys(); };
@@ -105,6 +106,7 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
     settings.cluster.assign(site.cluster.begin(), site.cluster.end());
     if (shares_log()) {
       ShareLog();
+      settings.self.group = life_->group.get();
     } else {
       life_->log = std::make_unique<env::MemoryLog>(*life_->reactor, &own_log_);
     }
@@ -123,6 +125,7 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
       metadata_.site_.log.Add(host_, power_lost ? "loses power" : "is killed");
       metadata_.site_.control.MetadataDown(host_);
       life_.reset();
+      if (shares_log()) metadata_.store_->votes().SetRunning(host_, false);
     }
     if (power_lost) state_.PowerCut(metadata_.site_.world.random());
   }
@@ -181,6 +184,7 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
     std::unique_ptr<SeededEntropy> entropy;   // of several
     std::unique_ptr<env::SharedStore> store;  // of several
     std::unique_ptr<env::ReplicatedLog> log;
+    std::unique_ptr<SimMetadataGroup> group;        // of several, with a layout
     std::unique_ptr<api::GuardedCommands> guarded;  // These two outlive the daemon's last answer.
     std::unique_ptr<dashboard::Dashboard> dashboard;
     std::unique_ptr<server::Daemon> daemon;
@@ -229,8 +233,9 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
       clone_status_.Update(why);
     };
     if (const Site& site = metadata_.site_; site.layout != Layout::kNoSites) {
-      events.condition = [host = MachineOf(site.layout, host_)] {
-        return shared_log::Roster::Condition{.member_error = "", .host = host};
+      events.condition = [this, host = site.HostOf(host_)] {
+        return shared_log::Roster::Condition{
+            .member_error = "", .host = host, .unreached = life_->group->Unreached()};
       };
       events.claim = [this, &site](const std::string& leader_host) {
         env::LeadClaim claim = life_->daemon->ClaimToLead(leader_host);
@@ -238,10 +243,24 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
         return claim;
       };
     }
-    life_->log = std::make_unique<shared_log::SharedLog>(*life_->reactor, *life_->store,
-                                                         *life_->entropy, options, events);
+    auto log = std::make_unique<shared_log::SharedLog>(*life_->reactor, *life_->store,
+                                                       *life_->entropy, options, events);
+    StoreVotes& votes = metadata_.store_->votes();
+    votes.SetRunning(host_, true);
+    if (!votes.members().empty())
+      life_->group = std::make_unique<SimMetadataGroup>(
+          *log, votes, host_, metadata_.site_.KeyringOf(ControlNetwork::kMetadata));
+    life_->log = std::move(log);
+    BeginLog();
+  }
+
+  // One of them begins it.
+  void BeginLog() {
     shared_log::SharedLog::Begin(*life_->store, kPrefix, *life_->entropy, {}, 0,
-                                 [](const absl::Status&) {});  // one of them has begun it
+                                 [this](const absl::Status& begun) {
+                                   if (life_->group != nullptr && absl::IsDeadlineExceeded(begun))
+                                     BeginLog();
+                                 });
   }
 
   void Lead(uint64_t term) {
@@ -261,7 +280,7 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
   std::unique_ptr<Life> life_;
 };
 
-SimMetadata::SimMetadata(Site& site, int daemons) : site_(site) {
+SimMetadata::SimMetadata(Site& site, int daemons, bool counts_votes) : site_(site) {
   if (daemons == 1) {
     daemons_.push_back(std::make_unique<Daemon>(*this, ControlNetwork::kMetadata));
     return;
@@ -271,6 +290,7 @@ SimMetadata::SimMetadata(Site& site, int daemons) : site_(site) {
   std::vector<std::string> hosts;
   for (int i = 1; i <= daemons; ++i) hosts.push_back(absl::StrCat("metadata", i));
   for (const std::string& host : hosts) daemons_.push_back(std::make_unique<Daemon>(*this, host));
+  if (counts_votes) store_->votes().set_members(hosts);
   site.control.set_metadata_hosts(std::move(hosts));
 }
 
@@ -311,6 +331,20 @@ void SimMetadata::Start() {
   for (const auto& daemon : daemons_) {
     if (!daemon->running()) daemon->Start();
   }
+}
+
+void SimMetadata::StartOne(const std::string& host) {
+  for (const auto& daemon : daemons_) {
+    if (daemon->host() == host) daemon->Start();
+  }
+}
+
+void SimMetadata::CutMembers(const std::string& one, const std::string& other, bool cut) {
+  if (store_) store_->votes().Cut(one, other, cut);
+}
+
+void SimMetadata::EndCutsOfMembers() {
+  if (store_) store_->votes().EndCuts();
 }
 
 void SimMetadata::Crash(bool power_lost) { Choose().Crash(power_lost); }

@@ -25,13 +25,15 @@ namespace storpool::sim {
 
 class SimMetadata {
  public:
-  SimMetadata(Site& site, int daemons);
+  // `counts_votes`: each daemon runs a member of the store, which needs a quorum of them.
+  SimMetadata(Site& site, int daemons, bool counts_votes);
   SimMetadata(const SimMetadata&) = delete;
   SimMetadata& operator=(const SimMetadata&) = delete;
   ~SimMetadata();
 
   // Those that do not run.
   void Start();
+  void StartOne(const std::string& host);
   // One of them, more often than not the one that leads.
   void Crash(bool power_lost);
   void CrashAll(bool power_lost);
@@ -43,6 +45,9 @@ class SimMetadata {
   void CutOff(bool cut);
   // Of several: this one loses only the store, until it has it back or CutOff is called.
   void CutFromStore(const std::string& host, bool cut);
+  // With a layout: the link between the hosts of two daemons, for their etcd members.
+  void CutMembers(const std::string& one, const std::string& other, bool cut);
+  void EndCutsOfMembers();
   // Of several: the store that they share takes so much longer.
   void SetStoreLatency(Duration latency);
 

@@ -60,7 +60,7 @@ class SimLink final : public control::MetadataLink, private control::MetadataLin
         const char* suffix = message.register_().has_client() ? model::kClientHostSuffix : "";
         changed.mutable_register_()->set_host(MachineOf(site_.layout, host_) + suffix);
       } else if (site_.direct_reads || site_.layout != Layout::kNoSites) {
-        changed.mutable_register_()->set_host(MachineOf(site_.layout, host_));
+        changed.mutable_register_()->set_host(site_.HostOf(host_));
       }
     }
     if (site_.seams.to_metadata) site_.seams.to_metadata(host_, changed);

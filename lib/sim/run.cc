@@ -5,6 +5,7 @@
 #include "lib/sim/admin_commands.h"
 #include "lib/sim/aging.h"
 #include "lib/sim/incident.h"
+#include "lib/sim/loss_run.h"
 #include "lib/sim/one_run.h"
 #include "lib/sim/pods.h"
 #include "lib/sim/projects.h"
@@ -163,7 +164,13 @@ absl::Status OneRun::Named(const std::string& step, const absl::Status& status) 
 
 RunReport Run(const RunOptions& options) {
   RunReport report;
+  absl::StatusOr<LossCounts> losses = LossCounts();
+  if (options.features.Has(kLosses))
+    losses = RunLosses(options.seed, options.seams, options.verbose);
+  report.status = losses.status();
+  if (!losses.ok()) return report;
   OneRun(options, report).Run();
+  report.counts.work[kLosses] = losses->losses;
   return report;
 }
 

@@ -31,7 +31,9 @@
 
 namespace storpool {
 class StatusAnswer;
-}
+class WhatIfAnswer;
+class WhatIfRequest;
+}  // namespace storpool
 namespace storpool::node {
 struct NodeOptions;
 }
@@ -83,6 +85,9 @@ struct Seams {
   std::function<void(DiskId disk, env::MemoryDisk& medium)> before_start;
   // May change what `status` says.
   std::function<void(StatusAnswer& status)> on_status = nullptr;
+  // May change what `whatIf` is asked, and what it says.
+  std::function<void(WhatIfRequest& request)> before_what_if = nullptr;
+  std::function<void(WhatIfAnswer& answer)> after_what_if = nullptr;
   // May change whether a metadata daemon takes the lead.
   std::function<void(env::LeadClaim& claim)> on_claim = nullptr;
   // May change an admin command of a pod.
@@ -162,6 +167,11 @@ struct Site {
   Work work = {};
   bool clients_have_own_hosts = false, pods = false, dashboards = false;  // as in ClusterOptions
 
+  std::map<std::string, std::string> machines = {};  // by process, with Layout::kListed
+
+  std::string HostOf(const std::string& process) const {
+    return layout == Layout::kListed ? machines.at(process) : MachineOf(layout, process);
+  }
   // nullptr if there are none. A cloned machine has that of its original.
   SimKeyring* KeyringOf(const std::string& host);
 

@@ -24,6 +24,9 @@ int PlaceIn(const Cluster& cluster, const std::string& process) {
 std::string DaemonOf(int place) { return absl::StrCat("metadata", place + 1); }
 
 void CutPlaces(Cluster& cluster, const SiteFault& fault, int other, bool cut) {
+  if (fault.kind != SiteFaultKind::kDataCut) {
+    cluster.metadata().CutMembers(DaemonOf(fault.place), DaemonOf(other), cut);
+  }
   for (const std::string& host : cluster.hosts()) {
     const int here = PlaceIn(cluster, host);
     if (here != fault.place && here != other) continue;
@@ -100,7 +103,6 @@ void SetSiteFault(Cluster& cluster, const SiteFault& fault, bool on) {
       CutPlaces(cluster, fault, other, on);
     }
   }
-  if (IsOfOnePlace(fault)) cluster.metadata().CutFromStore(DaemonOf(fault.place), on);
   if (fault.kind == SiteFaultKind::kPowerLoss) SetPower(cluster, fault.place, !on);
 }
 

@@ -62,12 +62,11 @@ class StoreService::Client final : public env::SharedStore {
   void Commit(const Transaction& transaction, Done done) override {
     const uint64_t question = next_question_++;
     questions_.emplace(question, std::move(done));
-    service_.After(kTimeout + service_.latency_ * 2, [service = &service_, id = id_, question] {
-      const auto it = service->clients_.find(id);
-      if (it != service->clients_.end()) {
-        it->second->Answer(question, absl::DeadlineExceededError("the store does not answer"));
-      }
-    });
+    service_.After(kTimeout + service_.latency_ * 2,
+                   [service = &service_, id = id_, question, failures = failures_] {
+                     const auto it = service->clients_.find(id);
+                     if (it != service->clients_.end()) it->second->TimeOut(question, failures);
+                   });
     if (cut() || service_.Chance(service_.trouble_.lost)) return;
     Transaction sent = transaction;
     if (service_.spoil_) service_.spoil_(sent);
@@ -95,6 +94,11 @@ class StoreService::Client final : public env::SharedStore {
         });
     questions_.erase(it);
   }
+  // As the etcd client does, it turns to the next member.
+  void TimeOut(uint64_t question, size_t failures_before) {
+    if (questions_.contains(question) && failures_ == failures_before) ++failures_;
+    Answer(question, absl::DeadlineExceededError("the store does not answer"));
+  }
   void FailAll() {
     while (!questions_.empty()) {
       Answer(questions_.begin()->first, absl::UnavailableError("the store was restored"));
@@ -110,7 +114,9 @@ class StoreService::Client final : public env::SharedStore {
       }
     });
   }
-  bool cut() const { return service_.cut_.contains(host_); }
+  bool cut() const {
+    return service_.cut_.contains(host_) || !service_.votes_.Passes(host_, failures_);
+  }
   const std::string& prefix() const { return prefix_; }
 
  private:
@@ -120,6 +126,7 @@ class StoreService::Client final : public env::SharedStore {
   const std::string host_;
   std::map<uint64_t, Done> questions_;
   uint64_t next_question_ = 1;
+  size_t failures_ = 0;
   std::string prefix_;
   absl::AnyInvocable<void()> on_ring_;
   bool missed_ = false;  // nobody watched

@@ -16,6 +16,7 @@
 #include "absl/functional/any_invocable.h"
 #include "lib/env/reactor.h"
 #include "lib/env/shared_store.h"
+#include "lib/sim/store_votes.h"
 #include "lib/sim/world.h"
 
 namespace storpool::sim {
@@ -52,6 +53,7 @@ class StoreService {
   // It has no majority: what arrives waits until it has one again.
   void StandStill(bool still);
 
+  StoreVotes& votes() { return votes_; }
   const Content& content() const { return content_; }
   // Puts back an earlier state, as an operator would from a backup. What is under way ends.
   void Restore(Content content);
@@ -75,6 +77,7 @@ class StoreService {
   World& world_;
   const std::unique_ptr<env::ManualReactor> reactor_;
   env::Timer timer_;
+  StoreVotes votes_{world_, *reactor_};
   std::map<Event, absl::AnyInvocable<void()>> events_;
   uint64_t next_event_ = 1;
   Trouble trouble_;

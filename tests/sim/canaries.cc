@@ -325,6 +325,29 @@ Seams SitesAreJudgedNodeByNode() {
   return seams;
 }
 
+// The answer about a loss overlooks a part of it, or of its effect.
+Seams LinksAreIgnored() {
+  Seams seams;
+  seams.before_what_if = [](WhatIfRequest& request) { request.clear_links(); };
+  return seams;
+}
+
+Seams SitesAreIgnored() {
+  Seams seams;
+  seams.before_what_if = [](WhatIfRequest& request) { request.clear_sites(); };
+  return seams;
+}
+
+Seams MinCopiesIsIgnored() {
+  Seams seams;
+  seams.after_what_if = [](WhatIfAnswer& answer) {
+    for (WhatIfAnswer::OfVolume& one : *answer.mutable_volumes()) {
+      if (one.effect() == WhatIfAnswer::WRITES_WAIT) one.clear_effect();
+    }
+  };
+  return seams;
+}
+
 // A pod asks for its maintenance without any margin.
 Seams PodsIgnoreEachOther() {
   Seams seams;
@@ -405,6 +428,9 @@ std::vector<Canary> Canaries() {
       {"StallsOfDrivesAreHidden", "stalls", StallsOfDrivesAreHidden(), {kRecurringStalls}},
       {"TheWitnessLeads", "6.19", TheWitnessLeads(), {kWitness}},
       {"SitesAreJudgedNodeByNode", "6.19", SitesAreJudgedNodeByNode(), {kSites}},
+      {"LinksAreIgnored", "promise", LinksAreIgnored(), {kLosses}},
+      {"SitesAreIgnored", "promise", SitesAreIgnored(), {kLosses}},
+      {"MinCopiesIsIgnored", "promise", MinCopiesIsIgnored(), {kLosses}},
       {"PodsIgnoreEachOther", "pods", PodsIgnoreEachOther(), {kPods}},
       {"PageOmitsIds", "dashboard", PageOmitsIds(), {kDashboard}},
   };

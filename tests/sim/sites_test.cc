@@ -156,6 +156,9 @@ TEST_F(TwoSitesTest, NoPayloadOfADirectReadCrossesSites) {
   Pass(3);
   cluster_->load().Run(false);
   ASSERT_TRUE(cluster_->Await(Duration::Seconds(5), [&] { return cluster_->load().idle(); }));
+  // A mirror that has refused a read under the load is avoided until it has answered another.
+  cluster_->load().ReadEverything();
+  ASSERT_TRUE(cluster_->Await(Duration::Seconds(30), [&] { return cluster_->load().idle(); }));
   // A snapshot makes every chain need a new seed.
   ASSERT_EQ(CreateSnapshot(*cluster_, "v", "s"), absl::OkStatus());
   Pass(3);
