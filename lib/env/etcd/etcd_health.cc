@@ -89,22 +89,9 @@ void EtcdHealth::AskAll() {
         [this](const grpc::Status& status, const etcd::MemberListResponse& answer) {
           if (status.ok()) OnMemberList(answer);
         });
-    ProbePeerPort(known_[i]);
+    if (known_[i].peer_port) known_[i].peer_port->Try();
   }
   ask_.StartIn(kAskEvery);
-}
-
-// Followers do not talk to each other, so nothing else shows that they could not elect a leader.
-// Some versions refuse the question there, which proves the link as well as an answer does. A bare
-// connection would leave a warning in the member's log.
-void EtcdHealth::ProbePeerPort(Known& member) {
-  for (const EtcdMember& port : member.peer_port) {
-    questions_.Ask<etcd::StatusResponse>(
-        port, "Maintenance/Status", etcd::StatusRequest(),
-        [&member](const grpc::Status& status, const etcd::StatusResponse&) {
-          member.health.peer_port_is_blocked = IsUnreachable(status);
-        });
-  }
 }
 
 void EtcdHealth::OnStatus(Known& member, const grpc::Status& status,
@@ -137,12 +124,10 @@ void EtcdHealth::OnMemberList(const etcd::MemberListResponse& answer) {
       if (known.id == member.id() || std::ranges::any_of(member.clienturls(), is_there)) {
         known.health.name = member.name();
         if (!known.health.answers) known.health.learner = member.islearner();
-        if (!options_.probes_peer_ports || !known.peer_port.empty() || member.peerurls().empty()) {
-          continue;
-        }
-        EtcdOptions port = options_;
-        port.endpoints = {member.peerurls(0).substr(member.peerurls(0).rfind('/') + 1)};
-        known.peer_port = MembersOf(port).value_or(std::vector<EtcdMember>());
+        if (!options_.probes_peer_ports || known.peer_port || member.peerurls().empty()) continue;
+        const std::string& url = member.peerurls(0);
+        known.peer_port =
+            std::make_unique<PortProbe>(reactor_, url.substr(url.rfind('/') + 1), kStatusTimeout);
       }
     }
   }
@@ -153,6 +138,7 @@ std::vector<EtcdMemberHealth> EtcdHealth::members() const {
   for (const Known& known : known_) {
     if (!known.asked) return {};
     result.push_back(known.health);
+    result.back().peer_port_is_blocked = known.peer_port && known.peer_port->is_blocked();
   }
   return result;
 }

@@ -12,6 +12,7 @@
 #include "absl/status/statusor.h"
 #include "lib/env/etcd/etcd_options.h"
 #include "lib/env/etcd/etcd_questions.h"
+#include "lib/env/etcd/port_probe.h"
 #include "lib/env/reactor.h"
 
 namespace grpc {
@@ -71,13 +72,14 @@ class EtcdHealth {
     EtcdMemberHealth health;
     uint64_t id = 0;  // 0: it has not answered yet
     bool asked = false;
-    std::vector<EtcdMember> peer_port;  // once its address is known
+    // Once its address is known. Followers do not talk to each other, so nothing else shows that
+    // they could not elect a leader.
+    std::unique_ptr<PortProbe> peer_port;
     EtcdProgress progress;
     bool was_apart = false;  // from most members, in the last round
   };
 
   EtcdHealth(Reactor& reactor, EtcdOptions options, std::vector<EtcdMember> members);
-  void ProbePeerPort(Known& member);
   void AskAll();
   void CompareLogs();
   void OnStatus(Known& member, const grpc::Status& status, const etcd::StatusResponse& answer);

@@ -68,13 +68,6 @@ std::string EtcdMember::WhyNoConnection(absl::string_view said) const {
                       certificate_path.empty() ? "expects TLS" : "refuses " + certificate_path);
 }
 
-bool IsUnreachable(const grpc::Status& status) {
-  const std::string& said = status.error_message();
-  return status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED ||
-         absl::StrContains(said, "Failed to connect to remote host") ||
-         absl::StrContains(said, "Network is unreachable") || absl::StrContains(said, "timed out");
-}
-
 absl::StatusOr<std::vector<EtcdMember>> MembersOf(const EtcdOptions& options) {
   SP_CHECK(!options.endpoints.empty());
   const auto credentials = CredentialsOf(options);

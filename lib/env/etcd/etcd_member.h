@@ -27,9 +27,6 @@ struct EtcdMember {
   std::string WhyNoConnection(absl::string_view said) const;
 };
 
-// No connection could be made, as opposed to one that the other side has ended.
-bool IsUnreachable(const grpc::Status& status);
-
 // In the order of the endpoints. Fails only over files that cannot be used.
 absl::StatusOr<std::vector<EtcdMember>> MembersOf(const EtcdOptions& options);
 

@@ -1,0 +1,53 @@
+#include "lib/env/etcd/port_probe.h"
+
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <sys/socket.h>
+
+#include <cerrno>
+#include <utility>
+
+#include "lib/env/posix/socket_address.h"
+
+namespace storpool::env {
+namespace {
+
+// Well below the 200 ms for which the kernel holds back the last packet of the handshake.
+constexpr Duration kLookAtSocket = Duration::Millis(20);
+
+}  // namespace
+
+PortProbe::PortProbe(Reactor& reactor, std::string address, Duration timeout)
+    : reactor_(reactor),
+      address_(std::move(address)),
+      timeout_(timeout),
+      look_(reactor, [this] { Look(); }) {}
+
+void PortProbe::Try() {
+  const absl::StatusOr<SocketAddress> to = SocketAddress::Parse(address_);
+  if (is_trying() || !to.ok()) return;
+  const int fd = socket(to->storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  if (fd < 0) return;  // That says nothing about the network.
+  socket_.emplace(fd);
+  const int no = 0;
+  const linger resets = {.l_onoff = 1, .l_linger = 0};
+  setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &no, sizeof(no));
+  setsockopt(fd, SOL_SOCKET, SO_LINGER, &resets, sizeof(resets));
+  if (connect(fd, to->raw(), to->size_bytes) != 0 && errno != EINPROGRESS) return End(true);
+  deadline_ = reactor_.Now() + timeout_;
+  Look();
+}
+
+void PortProbe::Look() {
+  pollfd one = {.fd = socket_->fd(), .events = POLLOUT, .revents = 0};
+  if (poll(&one, 1, 0) == 1) return End((one.revents & (POLLERR | POLLHUP)) != 0);
+  reactor_.Now() < deadline_ ? look_.StartIn(kLookAtSocket) : End(true);
+}
+
+void PortProbe::End(bool is_blocked) {
+  is_blocked_ = is_blocked;
+  socket_.reset();
+}
+
+}  // namespace storpool::env

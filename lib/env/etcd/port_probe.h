@@ -1,0 +1,39 @@
+// Finds out whether a TCP port accepts connections from here. Reactor thread only; never blocks.
+//
+// Invariant: the connection is reset before its handshake ends, so the server normally does not see
+// it. etcd logs a warning for each connection to its peer port that is not a member's.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "lib/env/posix/descriptor.h"
+#include "lib/env/reactor.h"
+
+namespace storpool::env {
+
+class PortProbe {
+ public:
+  // `reactor` outlives it. An address with a name in place of an IP address is never blocked.
+  PortProbe(Reactor& reactor, std::string address, Duration timeout);
+
+  // Does nothing while an attempt is under way.
+  void Try();
+  bool is_trying() const { return look_.active(); }
+  // By the last attempt that has ended.
+  bool is_blocked() const { return is_blocked_; }
+
+ private:
+  void Look();
+  void End(bool is_blocked);
+
+  Reactor& reactor_;
+  const std::string address_;
+  const Duration timeout_;
+  std::optional<Descriptor> socket_;
+  Instant deadline_;
+  bool is_blocked_ = false;
+  Timer look_;
+};
+
+}  // namespace storpool::env

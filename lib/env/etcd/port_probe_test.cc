@@ -1,0 +1,35 @@
+#include "lib/env/etcd/port_probe.h"
+
+#include <gtest/gtest.h>
+#include <sys/socket.h>
+
+#include "lib/env/posix/posix_reactor.h"
+#include "lib/env/posix/socket_address.h"
+
+namespace storpool::env {
+namespace {
+
+TEST(PortProbeTest, FollowsThePortAndLeavesNoConnectionToAccept) {
+  PosixReactor reactor;
+  const Descriptor server(socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0));
+  const SocketAddress any = *SocketAddress::Parse("127.0.0.1:0");
+  ASSERT_EQ(bind(server.fd(), any.raw(), any.size_bytes), 0);
+  PortProbe probe(reactor, SocketAddress::Local(server.fd()).ToString(), Duration::Millis(500));
+  const auto is_blocked = [&] {
+    probe.Try();
+    EXPECT_TRUE(reactor.RunUntil([&] { return !probe.is_trying(); }, Duration::Seconds(20)));
+    return probe.is_blocked();
+  };
+  EXPECT_TRUE(is_blocked());
+  ASSERT_EQ(listen(server.fd(), 0), 0);
+  EXPECT_FALSE(is_blocked());
+  EXPECT_LT(accept(server.fd(), nullptr, nullptr), 0);
+  // With its queue full, the server drops further attempts as a firewall does.
+  const Descriptor waiting(socket(AF_INET, SOCK_STREAM, 0));
+  const SocketAddress at = SocketAddress::Local(server.fd());
+  ASSERT_EQ(connect(waiting.fd(), at.raw(), at.size_bytes), 0);
+  EXPECT_TRUE(is_blocked());
+}
+
+}  // namespace
+}  // namespace storpool::env
