@@ -233,6 +233,13 @@ struct Raised {
 struct Alarm {
   std::string text;
   std::optional<DiskId> disk = {};  // the member that it is about
+  struct Lost {
+    ChunkKey chunk;
+    LayerId layer;
+    uint32_t block = 0;
+    Version version;
+  };
+  std::optional<Lost> lost = {};  // a block that is damaged here, and that no mirror could give
 };
 // "chain 1:2: disk 3 WHAT"
 Alarm AlarmAbout(ChainId chain, DiskId disk, const std::string& what);

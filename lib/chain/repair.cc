@@ -22,10 +22,13 @@ void Deliver(ReplicaState& s, uint64_t id, const Entry* entry, Instant now, Effe
   }
   const uint32_t block = repair.ask.blocks.first;
   if (entry == nullptr) {
-    out.Add(Alarm{"chain " + ToString(s.chain) + ": " +
+    out.Add(
+        Alarm{"chain " + ToString(s.chain) + ": " +
                   Describe(repair.ask.chunk, {repair.damaged.layer, block, repair.ask.version}) +
                   " is damaged on disk " + std::to_string(s.self.disk.value()) +
-                  " and no other mirror has it"});
+                  " and no other mirror has it",
+              {},
+              Alarm::Lost{repair.ask.chunk, repair.damaged.layer, block, repair.ask.version}});
   }
   BlockResult found = repair.damaged;
   if (entry != nullptr) found.checksum = entry->checksums[0];

@@ -320,7 +320,8 @@ Task Inspector::MendRoot(InspectOp* op) {
 // A heal goes to the log. A survivor may be the damaged block itself, moved as it was.
 Task Inspector::IsHealedAt(IndexEntry entry, InspectOp::Flaw* flaw, bool* is_healed) {
   SegmentTable& segments = core_.segments;
-  *is_healed = segments[segments.SegmentOf(entry.location())].stream == StreamId::kLog;
+  const bool has_moved = flaw->location != 0;  // 0: a request has found it, and did not say where
+  *is_healed = has_moved && segments[segments.SegmentOf(entry.location())].stream == StreamId::kLog;
   if (*is_healed) co_return absl::OkStatus();
   flaw->location = entry.location();
   segments.AddReader(entry.location());

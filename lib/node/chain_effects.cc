@@ -249,6 +249,9 @@ void ChainHost::Do(chain::Raised&& e) {
 void ChainHost::Do(chain::Alarm&& e) {
   std::vector<NamedObject> objects = {{kinds::kChain, ToString(chain_)}};
   if (e.disk) objects.emplace_back(kinds::kDisk, e.disk->value());
+  if (const auto& lost = e.lost) {
+    disk_.scrubber().OnLostBlock({chain_, lost->chunk, lost->layer, lost->block, lost->version});
+  }
   context_.reports.Alarm(
       absl::StrCat("disk ", disk_.id().value(), " of node ", services_.self.value(), ", ", e.text),
       objects);

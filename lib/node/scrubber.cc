@@ -47,6 +47,13 @@ void AddOnce(const MirrorDifference& difference,
   if (to.size() < kDifferencesMax && std::ranges::none_of(to, is_same)) *to.Add() = difference;
 }
 
+bool HasBlock(const std::vector<chunkstore::InspectOp::Flaw>& flaws,
+              const chunkstore::InspectOp::Flaw& flaw) {
+  return std::ranges::any_of(flaws, [&flaw](const auto& one) {
+    return one.chunk == flaw.chunk && one.block == flaw.block && one.version == flaw.version;
+  });
+}
+
 }  // namespace
 
 Scrubber::Scrubber(Services& services, const ChainContext& context, DiskHost& disk, Duration every)
@@ -146,6 +153,14 @@ void Scrubber::OnDamageFound(uint64_t count) {
   if (lost_.empty()) StartUnasked();
 }
 
+void Scrubber::OnLostBlock(const Flaw& flaw) {
+  if (met_lost_.size() + lost_.size() >= kLostMax || HasBlock(lost_, flaw) ||
+      HasBlock(met_lost_, flaw))
+    return;
+  met_lost_.push_back(flaw);
+  if (job_ == Job::kNone) timer_.StartIn(Duration());
+}
+
 uint64_t Scrubber::found_ever() const {
   return kept_.scrub().found_ever() + disk_.store().usage().damage_met - damage_met_;
 }
@@ -241,10 +256,13 @@ void Scrubber::OnTime() {
   if (job_ == Job::kAwaitHeals) return disk_.store().InspectAgain(this);
   if (!to_resolve_.empty()) return ResolveNext();
   const Instant now = services_.reactor.Now();
-  if (!lost_.empty() && now - lost_watched_at_ >= kWatchLost) {
+  if (!met_lost_.empty() || (!lost_.empty() && now - lost_watched_at_ >= kWatchLost)) {
     lost_watched_at_ = now;
     job_ = Job::kWatchLost;
     flaws = lost_;
+    for (const Flaw& flaw : std::exchange(met_lost_, {})) {
+      if (!HasBlock(lost_, flaw) && flaws.size() < kLostMax) flaws.push_back(flaw);
+    }
     return disk_.store().InspectAgain(this);
   }
   if (kept_.due_from_seconds() == 0) {

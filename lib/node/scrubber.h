@@ -31,6 +31,8 @@ class Scrubber : private chunkstore::InspectOp {
   void OnJournalLoss(uint64_t unreadable_bytes);
   // The same for StoreUsage::damage_found, unless scrubs are paused.
   void OnDamageFound(uint64_t count);
+  // A request has failed on this block, which is then listed like one that a scrub cannot repair.
+  void OnLostBlock(const chunkstore::InspectOp::Flaw& flaw);
   void Report(DiskRoom& room) const;
   // Counts the damage that the store has met outside scrubs, and raises an alarm for it.
   void CountDamageMet();
@@ -81,6 +83,7 @@ class Scrubber : private chunkstore::InspectOp {
   std::map<ChunkKey, Suspect> to_resolve_;
   KeptScrub kept_;  // but for `lost`
   std::vector<Flaw> lost_;
+  std::vector<Flaw> met_lost_;  // by requests; they join lost_ between two jobs
   uint64_t order_ = 0;
   uint64_t journal_loss_bytes_ = 0;  // that a scrub has been started for
   uint64_t damage_found_ = 0;        // likewise

@@ -113,7 +113,8 @@ TEST_F(ScrubberTest, DamageThatAReadMeetsIsCountedOnce) {
   cluster.RunFor(Duration::Seconds(1));
   for (const uint16_t disk : {1, 2, 3}) EXPECT_EQ(Said(disk).found_ever(), 1u) << disk;
   EXPECT_TRUE(cluster.node(3).log.Has("disk 3 has returned damaged data"));
-  EXPECT_EQ(Scrub(3).found(), 1u);
+  EXPECT_EQ(Said(3).lost_size(), 1);
+  EXPECT_EQ(Scrub(3).lost_size(), 1);
   EXPECT_EQ(Said(3).found_ever(), 1u);
 }
 
