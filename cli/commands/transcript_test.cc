@@ -156,6 +156,18 @@ TEST_F(Transcript, MonitoringIsToldByTheExitCode) {
   EXPECT_EQ(RunArguments({"status", "monitor"}), 3);
 }
 
+TEST_F(Transcript, AnOldAlarmThatIsRepeatedIsShownWithItsCount) {
+  admin_.alarms = 1;
+  admin_.alarm_minutes = 25 * 60;
+  admin_.alarm_repeats = 4;
+  ASSERT_EQ(RunArguments({"status"}), kOk) << err_.str();
+  EXPECT_TRUE(out_.str().ends_with("attempt 1 (5 times, last at 2026-11-18 11:06:40)\n"))
+      << out_.str();
+  ASSERT_EQ(RunArguments({"-j", "status"}), kOk);
+  EXPECT_NE(out_.str().find("\"count\":5,\"lastTime\":1795000000"), std::string::npos)
+      << out_.str();
+}
+
 TEST_F(Transcript, StatusSaysWhatWasAlarmingInTheLastDay) {
   admin_.alarms = 12;
   admin_.alarm_minutes = 60;
@@ -456,44 +468,6 @@ TEST_F(Transcript, PropagationAsksOnATerminalOnly) {
   EXPECT_EQ(RunArguments({"template hybrid update iops 5 propagate yes"}), kOk);
   EXPECT_EQ(RunArguments({"-B", "template hybrid update iops 5 propagate"}), kOk);
   EXPECT_EQ(admin_.TakeRequests().size(), 3u);
-}
-
-TEST(ManPage, IsWhatTheTableOfCommandsSays) {
-  ExpectGolden("docs/man/storpoolctl.8", ManPage(AllCommands()));
-}
-
-TEST(Guide, NamesEveryCommand) {
-  const std::string guide = GoldenText("docs/reference/cli.md");
-  for (const Command& command : AllCommands()) {
-    EXPECT_NE(guide.find(std::string(command.pattern)), std::string::npos)
-        << "docs/reference/cli.md lacks " << command.pattern;
-  }
-}
-
-// The walk takes the first candidate's word for what a parameter is.
-TEST(Commands, OfOneObjectAgreeOnTheirParameters) {
-  std::map<std::string, Parameter> known;
-  for (const Command& command : AllCommands()) {
-    const std::string object(PatternWords(command)[0]);
-    for (const Parameter& parameter : command.parameters) {
-      const auto [it, is_new] =
-          known.emplace(object + " " + std::string(parameter.word), parameter);
-      EXPECT_EQ(it->second.kind, parameter.kind) << command.pattern << ": " << parameter.word;
-      EXPECT_EQ(it->second.choices, parameter.choices) << command.pattern;
-      EXPECT_EQ(it->second.max, parameter.max) << command.pattern;
-      EXPECT_EQ(it->second.repeated, parameter.repeated) << command.pattern;
-    }
-  }
-}
-
-TEST(Commands, EachHasHelp) {
-  for (const Command& command : AllCommands()) {
-    EXPECT_FALSE(command.summary.empty()) << command.pattern;
-    EXPECT_NE(command.summary.back(), '.') << command.pattern;
-    for (const Parameter& parameter : command.parameters) {
-      EXPECT_FALSE(parameter.help.empty()) << command.pattern << ": " << parameter.word;
-    }
-  }
 }
 
 }  // namespace

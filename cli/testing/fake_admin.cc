@@ -136,6 +136,8 @@ void Fill(FakeAdmin& fake, const StatusRequest&, StatusAnswer& answer) {
     alarm.set_number(static_cast<uint64_t>(i) + 1);
     alarm.set_from("node 3");
     alarm.set_text("disk 301 failed: attempt " + std::to_string(i + 1));
+    alarm.set_repeats(fake.alarm_repeats);
+    if (fake.alarm_repeats > 0) alarm.set_last_at_seconds(FakeAdmin::kNowSeconds);
   }
 }
 

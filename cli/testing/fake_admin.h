@@ -33,6 +33,7 @@ class FakeAdmin final : public rpc::UnaryService {
   std::string warning;      // of a cluster that is healthy
   int alarms = 0;           // so many, the last one `alarm_minutes` ago, and as long between them
   int alarm_minutes = 1;
+  uint32_t alarm_repeats = 0;
 
  private:
   template <class Request, class Answer>
