@@ -56,7 +56,7 @@ absl::Status CheckRemovable(const health::HostsView& view, const Host& host) {
 
 }  // namespace
 
-health::HostsView Admin::ViewOfHosts() const { return {leader_, StatusOfMetadata()}; }
+health::HostsView Admin::ViewOfHosts() const { return {leader_, StatusOfMetadata(), clock_.Now()}; }
 
 absl::StatusOr<HostInfo> Admin::InfoOfHost(const std::string& name) const {
   return FindInHosts(ViewOfHosts(), name);

@@ -92,7 +92,7 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
   for (const health::Findings& more :
        {health::OfSites(what_if, hosts, answer.capacity()), nodes, disks, chains.dangers,
         health::OfStalledResyncs(leader_, now), health::OfMetadata(view.metadata), kept,
-        health::OfLostRanges(leader_), chains.others, health::OfClients(leader_, answer), links,
+        health::OfLostRanges(leader_), chains.others, health::OfClients(view, hosts, answer), links,
         OfIscsi(), health::OfStarvation(leader_), health::OfCapacity(leader_, answer),
         health::OfMaintenance(leader_, now), health::OfMoves(leader_),
         health::OfFills(leader_, now)}) {

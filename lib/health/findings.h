@@ -75,7 +75,8 @@ std::set<std::string> AwaitedDisks(const metadata::State& state,
 
 // findings_of_services.cc
 Findings OfNodes(const HostsView& view, Instant now, StatusAnswer& answer);
-Findings OfClients(const metadata::Leader& leader, StatusAnswer& answer);
+Findings OfClients(const HostsView& view, const std::map<std::string, HostInfo>& hosts,
+                   StatusAnswer& answer);
 Findings OfLinks(const metadata::Leader& leader);
 Findings OfDuplicates(const metadata::Leader& leader);
 Findings OfStarvation(const metadata::Leader& leader);

@@ -74,7 +74,7 @@ void AddOutdatedCopy(const std::vector<NodeCopy>& nodes, size_t all, Findings& f
   } else {
     draft
         .Because(absl::StrCat(Subject("node", failing->node), " cannot store it: ", failing->error))
-        .Remedy("replace disks that have failed, and free space on those that are full",
+        .Remedy("bring back or replace disks that are out, and free space on those that are full",
                 {"storpoolctl disk list", Do::BY_HAND});
   }
   draft.Until("most nodes store it again");

@@ -92,6 +92,7 @@ class LinkGroups {
     const bool spans_sites = sites.size() == 2 && !sites.contains("");
     if (spans_sites && hub.empty()) {
       const std::string both = absl::StrJoin(sites, " and ");
+      if (!sites_.are_named()) return {both, both, link};
       return {both, absl::StrCat(both, " (hosts ", near, " and ", far, ")"), link};
     }
     if (!hub.empty()) return {"host " + hub, absl::StrCat("host ", hub, " and the others"), link};
@@ -104,6 +105,17 @@ class LinkGroups {
   const metadata::Sites sites_;
 };
 
+// Such a link has its own finding.
+bool IsBroken(const metadata::Leader& leader, Part link) {
+  const metadata::LiveView& live = leader.live();
+  if (!live.node(link.node).up) return true;
+  if (link.kind == Part::kNodeLink) {
+    return !live.node(link.id).up || live.bad_links().AreApart(link.id, link.node);
+  }
+  const auto clients = live.bad_links().clients();
+  return clients.contains(link.id) && clients.at(link.id).contains(link.node);
+}
+
 void AddNetworkRemedy(const std::string& machine, FindingDraft draft) {
   draft.Remedy("check cables, ports, bonds and other traffic on the path; this command tests it",
                {Do::REPAIR_NETWORK, "storpoolctl doctor"}, machine);
@@ -111,9 +123,10 @@ void AddNetworkRemedy(const std::string& machine, FindingDraft draft) {
 
 void AddStallingDaemon(Part part, const Stalls::Recurring& stalls, Findings& findings) {
   const std::string subject = NameOfPart(part);
-  FindingDraft draft =
-      findings.Add(Finding::WARNING, part.kind == Part::kNode ? "node-stalls" : "client-stalls",
-                   subject, absl::StrCat(subject, " keeps stalling: ", StallsText(stalls)));
+  FindingDraft draft = findings.Add(
+      Finding::WARNING, part.kind == Part::kNode ? "node-stalls" : "client-stalls", subject,
+      absl::StrCat(subject, stalls.did_not_run ? "" : ", or the network to it,",
+                   " keeps stalling: ", StallsText(stalls)));
   draft
       .Because(stalls.did_not_run
                    ? "its process did not run at those times"
@@ -202,7 +215,9 @@ Findings OfDelays(const metadata::Leader& leader, Instant now) {
         .Until(kUntilCalm);
   }
   const metadata::LinkQuality& quality = leader.live().link_quality();
-  for (const LinkGroup& group : groups.Of(quality.Losses(now))) {
+  std::map<Part, uint32_t> losses = quality.Losses(now);
+  std::erase_if(losses, [&leader](const auto& one) { return IsBroken(leader, one.first); });
+  for (const LinkGroup& group : groups.Of(losses)) {
     add("link-loses-packets", group,
         absl::StrFormat("loses %.1f %% of its packets", group.figure / 10.0))
         .Because("TCP retransmits between " + NameOfPart(group.worst) +

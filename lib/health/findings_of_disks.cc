@@ -98,7 +98,8 @@ void AddLostBlocks(uint32_t disk, const DiskScrub& scrub, Findings& findings) {
                scrub.lost_size() > 1 ? absl::StrCat("; 'disk ", disk, " scrub' shows more") : ""))
       .Because(is_uncertain ? "a table of the disk's index was lost, so the newest version of "
                               "these blocks is unknown, also in snapshots; reads of them fail"
-                            : "a scrub found corrupt data, and no available mirror has a good copy")
+                            : "a scrub or a read found corrupt data, and no available mirror has a "
+                              "good copy")
       .Until("a mirror with a good copy returns, or the blocks are overwritten, trimmed or deleted")
       .Remedy("restore the blocks from a backup of the volume; this command lists them",
               {{"storpoolctl disk $0 scrub", disk}});
@@ -210,8 +211,11 @@ void AddRefusedSessions(const metadata::State& state, const metadata::DiskRecord
 }
 
 void AddSlowNodeRemedy(uint32_t node, FindingDraft draft) {
-  draft.Remedy("find what stalls the node: swapping, a CPU quota, or an overloaded hypervisor",
-               {Do::REPAIR_HOST}, Subject("node", node));
+  draft
+      .Remedy("find what stalls the node: swapping, a CPU quota, or an overloaded hypervisor",
+              {Do::REPAIR_HOST}, Subject("node", node))
+      .Remedy("if the node runs well, check the network to it; this command tests it",
+              {Do::REPAIR_NETWORK, "storpoolctl doctor"}, Subject("node", node));
 }
 
 void AddSlowButKept(const metadata::Leader& leader, Findings& findings) {

@@ -49,7 +49,8 @@ bool AddTooFewDomains(const metadata::State& state, const Table& table, Findings
   const bool is_single = table.replication() == 1 && table.template_id() != 0 &&
                          table.template_id() == state.cluster().automatic().default_template() &&
                          !state.cluster().automatic().overridden();
-  if (policy->apart == placement::Level::kFaultSet && !is_single) return false;
+  if ((policy->apart == placement::Level::kFaultSet || table.replication() == 1) && !is_single)
+    return false;
   const bool of_racks = policy->apart == placement::Level::kNode;
   const std::string domain = of_racks ? "rack" : "host";
   const std::string subject = metadata::NameOfTable(state, table);

@@ -12,13 +12,6 @@
 namespace storpool::health {
 namespace {
 
-// With a single daemon, that daemon's finding says all.
-bool IsWholeHostDown(const HostInfo& info) {
-  const int daemons =
-      info.nodes_size() + info.clients_size() + (info.metadata() != HostInfo::METADATA_NONE);
-  return info.status() == HostInfo::DOWN && daemons > 1;
-}
-
 // The host at which a finding is remedied; empty if at none.
 std::string HostToRemedy(const Finding& finding) {
   if (finding.severity() == Finding::CRITICAL || finding.kind() == "host-removal") return "";

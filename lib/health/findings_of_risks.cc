@@ -64,7 +64,10 @@ void AddRemediesOfRisk(const Risk& risk, bool loses_data, FindingDraft& draft) {
   } else if (noun == "volume") {
     draft.Remedy("keep more copies", {{"storpoolctl volume $0 update replication 2", name}});
   }
-  Steps steps = {{"storpoolctl $0 $1 acceptRisk $2", noun, name, risk.kind}};
+  Steps steps = {
+      noun == "template" ? remedy::Step("storpoolctl template $0 acceptRisk $1", name, risk.kind)
+      : noun == "volume" ? remedy::Step("storpoolctl volume $0 acceptRisk $1", name, risk.kind)
+                         : remedy::Step("storpoolctl snapshot $0 acceptRisk $1", name, risk.kind)};
   if (risk.what_if.view().leader.state().cluster_level() < model::kAcceptedRisksLevel) {
     steps.insert(steps.begin(), "storpoolctl metadata level raise");
   }

@@ -36,7 +36,7 @@ void AddNodeCutOff(const HostsView& view, uint32_t node, int64_t since, const st
   findings
       .Add(Finding::DEGRADED, "node-down", subject,
            absl::StrCat(subject, " is cut off: it does not reach ", there))
-      .Because(absl::StrCat("other hosts hear it, but the link between it and ", there,
+      .Because(absl::StrCat("it or its site still reaches other hosts, but the link to ", there,
                             ", where metadata leads, is broken"))
       .Until(ends)
       .Since(since)
@@ -71,6 +71,14 @@ void AddNodeDown(const HostsView& view, uint32_t node, const std::vector<uint32_
       .Remedy(absl::StrCat("restart it; if that fails, see {}", OldMetadataCaution(leader, node)),
               {{Do::RESTART, {remedy::kNode}}, {Do::READ_LOG, {remedy::kNode}}}, subject)
       .Remedy("if it is permanently lost, forget it", forget);
+}
+
+// New keys end connections.
+bool IsReconnectingAsPlanned(const HostsView& view, const metadata::PeerFacts& facts) {
+  if (facts.up || facts.stopped) return false;
+  return view.leader.state().cluster().security().order().rotation().phase() !=
+             SecretRotation::NONE &&
+         view.now - facts.last_heard < Duration::Millis(kEjectionMs);
 }
 
 // Metadata is slow to declare a node down after its own start, without a witness, or when many
@@ -147,18 +155,23 @@ Findings OfNodes(const HostsView& view, Instant now, StatusAnswer& answer) {
     answer.set_nodes_up(answer.nodes_up() + node.up());
     if (kept_out.contains(node.id())) continue;
     if (!node.up()) AddNodeDown(view, node.id(), disks[node.id()], now, findings);
-    if (node.up() && disks.contains(node.id()))
-      AddNodeSilent(leader.live().node(node.id()), node.id(), now, findings);
+    const metadata::PeerFacts facts = leader.live().node(node.id());
+    if (node.up() && disks.contains(node.id()) && !IsReconnectingAsPlanned(view, facts))
+      AddNodeSilent(facts, node.id(), now, findings);
   }
   return findings;
 }
 
-Findings OfClients(const metadata::Leader& leader, StatusAnswer& answer) {
+Findings OfClients(const HostsView& view, const Hosts& hosts, StatusAnswer& answer) {
+  const metadata::Leader& leader = view.leader;
   std::set<uint64_t> used;
   for (const auto& [key, attachment] : leader.state().attachments()) used.insert(key.second);
   Findings findings;
   for (const auto& [id, client] : leader.state().clients()) {
-    const bool up = leader.live().client(client.id()).up;
+    const metadata::PeerFacts facts = leader.live().client(client.id());
+    const auto host = hosts.find(facts.host);
+    const bool is_host_down = host != hosts.end() && IsWholeHostDown(host->second);
+    const bool up = (facts.up && !is_host_down) || IsReconnectingAsPlanned(view, facts);
     if (!up && (!used.contains(id) || client.lease() != 0)) continue;  // A lease ends by itself.
     answer.set_clients(answer.clients() + 1);
     answer.set_clients_up(answer.clients_up() + up);

@@ -178,7 +178,8 @@ Findings OfMoves(const metadata::Leader& leader) {
                           moves.awaited.empty() ? "" : "; some wait for ",
                           absl::StrJoin(moves.awaited, ", ")))
         .Because(
-            absl::StrCat("a placement group or template has changed, or a disk is being drained",
+            absl::StrCat("a placement group or template has changed, a disk is being drained, or "
+                         "mirrors are put in order after a fault",
                          stands ? "; they are blocked because " + blocked : ""))
         .Until("all chains have moved")
         .RemedyByLimit(state)

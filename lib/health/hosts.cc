@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "lib/base/limits.h"
 #include "lib/metadata/state/access/restricted_hosts.h"
 
 namespace storpool::health {
@@ -36,7 +37,9 @@ void AddDaemonsToHosts(const HostsView& view, Hosts& hosts) {
     if (client.lease() != 0) continue;
     HostInfo& info = hosts[metadata::HostOfClient(state, live, client.id())];
     info.add_clients(client.id());
-    CountDaemon(live.client(client.id()).up, info);
+    // The connection of a host that has lost power stays open.
+    const metadata::PeerFacts facts = live.client(client.id());
+    CountDaemon(facts.up && view.now - facts.last_heard < Duration::Millis(kEjectionMs), info);
   }
   for (const MetadataStatusAnswer::Daemon& daemon : view.metadata.daemons()) {
     HostInfo& info = hosts[HostOfDaemon(view, daemon)];
@@ -77,6 +80,12 @@ std::string HostOfDaemon(const HostsView& view, const MetadataStatusAnswer::Daem
     if (WithoutPort(node.address()) == WithoutPort(daemon.address())) hosts.insert(node.host());
   }
   return hosts.size() == 1 ? *hosts.begin() : "";
+}
+
+bool IsWholeHostDown(const HostInfo& info) {
+  const int daemons =
+      info.nodes_size() + info.clients_size() + (info.metadata() != HostInfo::METADATA_NONE);
+  return info.status() == HostInfo::DOWN && daemons > 1;
 }
 
 Hosts AllHosts(const HostsView& view) {

@@ -16,12 +16,15 @@ namespace storpool::health {
 struct HostsView {
   const metadata::Leader& leader;
   MetadataStatusAnswer metadata;
+  Instant now = {};  // without it, no silence counts
 };
 
 using Hosts = std::map<std::string, HostInfo>;  // by name
 
 // hosts.cc
 Hosts AllHosts(const HostsView& view);
+// False for a host with a single daemon, because that daemon's finding says all.
+bool IsWholeHostDown(const HostInfo& info);
 // Empty if unknown.
 std::string HostOfDaemon(const HostsView& view, const MetadataStatusAnswer::Daemon& daemon);
 

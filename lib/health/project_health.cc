@@ -21,7 +21,8 @@ constexpr uint64_t kProjectStallMs = 10'000;
 
 // The names of volumes and snapshots, by their trouble.
 struct ProjectTroubles {
-  std::set<std::string> lost_writes, down, full, too_few_copies, stalled, silent;
+  std::set<std::string> lost_writes, down, full, too_few_copies, stalled, silent, client_down,
+      delayed, lost_blocks;
   uint32_t not_up = 0;
 };
 
@@ -51,12 +52,21 @@ void FindTroubledVolumes(const metadata::Leader& leader, const std::string& proj
   const metadata::State& state = leader.state();
   VolumeHealths healths(state, leader.live(), now);
   std::map<uint32_t, TableForWrites> tables;
+  std::set<uint64_t> damaged;  // lineages
+  for (const auto& [id, record] : state.disks()) {
+    const DiskRoom* room = SpaceOfDisk(record.disk().id(), state, leader.live());
+    if (room == nullptr) continue;
+    for (const LostBlock& block : room->scrub().lost()) damaged.insert(block.lineage());
+  }
   for (const auto& [id, volume] : state.volumes()) {
     if (volume.project() != project || volume.deleted()) continue;
     const TableHealth health = healths.Of(volume).all;
     troubles.not_up += health.Word() == "up" ? 0 : 1;
     if (volume.has_trash()) continue;
     if (health.down > 0) troubles.down.insert(metadata::NameOf(volume));
+    for (const uint64_t lineage : metadata::LineagesRead(state, volume)) {
+      if (damaged.contains(lineage)) troubles.lost_blocks.insert(metadata::NameOf(volume));
+    }
     const Line* line = state.FindLine(volume.lineage());
     if (volume.snapshot() || line == nullptr) continue;
     const auto [table, is_new] = tables.try_emplace(line->table());
@@ -83,8 +93,14 @@ void FindTroubledRequests(const metadata::Leader& leader, const std::string& pro
   for (const auto& [client, id] : state.attachments_by_client()) {
     const Volume* volume = state.FindVolume(id);
     const auto client_id = static_cast<uint32_t>(client);
-    if (volume == nullptr || volume->project() != project || !leader.live().client(client_id).up)
+    if (volume == nullptr || volume->project() != project) continue;
+    if (!leader.live().client(client_id).up) {
+      if (!model::IsLeasedClientId(client_id))
+        troubles.client_down.insert(metadata::NameOf(*volume));
       continue;
+    }
+    if (leader.live().stalls().delayed_volumes().contains(id))
+      troubles.delayed.insert(metadata::NameOf(*volume));
     const metadata::RequestReport report = leader.live().requests(client_id);
     const auto silent_ms = static_cast<uint64_t>((now - report.at).millis());
     if (silent_ms >= kProjectStallMs) {
@@ -124,19 +140,25 @@ void AddHealthOfProject(const metadata::Leader& leader, const std::string& proje
   ProjectTroubles troubles;
   FindTroubledVolumes(leader, project, now, troubles);
   FindTroubledRequests(leader, project, now, troubles);
-  const auto add = [&answer](const char* before, const std::set<std::string>& names,
-                             const char* after) {
-    if (names.empty()) return;
-    answer.add_reasons(absl::StrCat(
-        before, *names.begin(),
-        names.size() > 1 ? absl::StrCat(" and ", names.size() - 1, " more") : "", after));
+  const auto some_of = [](const std::set<std::string>& names) {
+    return *names.begin() +
+           (names.size() > 1 ? absl::StrCat(" and ", names.size() - 1, " more") : "");
   };
+  const auto add = [&](const char* before, const std::set<std::string>& names, const char* after) {
+    if (!names.empty()) answer.add_reasons(absl::StrCat(before, some_of(names), after));
+  };
+  if (!troubles.delayed.empty()) {
+    answer.add_warnings(
+        absl::StrCat("requests to ", some_of(troubles.delayed), " keep waiting for over a second"));
+  }
   add("requests to ", troubles.lost_writes, " fail: acknowledged writes were lost");
   add("requests to ", troubles.down, " wait: some data has no copy that is up");
   add("writes to ", troubles.full, " fail where they need new space: the storage is full");
   add("writes to ", troubles.too_few_copies, " wait: fewer copies are up than minCopies");
   add("requests to ", troubles.stalled, " are stalled: a request has waited for over 10 s");
   add("requests to ", troubles.silent, " may be stalled: the client is silent");
+  add("the client of ", troubles.client_down, " is down: start it, or detach by force");
+  add("reads of ", troubles.lost_blocks, " may fail: some blocks have no good copy");
   if (troubles.not_up != 0) {
     answer.add_reasons(
         absl::StrCat(troubles.not_up, " volumes and snapshots are not up; see 'volume status'"));

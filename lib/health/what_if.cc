@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/metadata/leader/live/serving_group.h"
+#include "lib/metadata/state/cluster/sites.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/model/cluster_level.h"
 
@@ -69,9 +70,18 @@ bool IsCutOff(const HostsView& view, uint32_t node, Instant now) {
       return true;
     }
   }
-  const std::string host = metadata::HostOfNode(view.leader.state(), live, node);
+  const metadata::State& state = view.leader.state();
+  const metadata::Sites sites(state.records());
+  const std::string host = metadata::HostOfNode(state, live, node), site = sites.OfNode(node);
+  // A site that is silent as a whole shares the fate of its metadata daemon.
+  const bool is_site_silent =
+      !site.empty() && std::ranges::none_of(state.nodes(), [&](const auto& one) {
+        return one.second.up() && sites.OfNode(one.second.id()) == site;
+      });
   return std::ranges::any_of(view.metadata.daemons(), [&](const auto& daemon) {
-    return !host.empty() && daemon.host() == host && IsCutFromLeader(view.metadata, daemon);
+    const bool is_beside =
+        daemon.host() == host || (is_site_silent && sites.OfHost(daemon.host()) == site);
+    return !host.empty() && is_beside && IsCutFromLeader(view.metadata, daemon);
   });
 }
 
@@ -305,6 +315,12 @@ void WhatIf::AddVolumes(const Loss& loss, const std::vector<Outcome>& worst,
 void WhatIf::AddCutOffHosts(const Loss& loss, const std::vector<Outcome>& outcomes,
                             WhatIfAnswer& answer) const {
   const Topology after = After(loss, Copies::kHoped);
+  // Copies that arrive meanwhile may make the other end of a link the better one.
+  const bool is_unsettled = std::ranges::any_of(*after.tables, [this](const auto& table) {
+    const auto& current = TopologyWith(Copies::kCurrent).tables->at(table.first).chains;
+    return !std::ranges::equal(table.second.chains, current, {}, &Topology::Chain::all,
+                               &Topology::Chain::all);
+  });
   for (const auto& [name, info] : hosts_) {
     if (loss.hosts.contains(name) || info.host().witness() || info.clients().empty()) continue;
     const NodeSet own = after.NodesOfHost(name);
@@ -319,7 +335,8 @@ void WhatIf::AddCutOffHosts(const Loss& loss, const std::vector<Outcome>& outcom
       if (after.clients.contains(client)) misses |= after.clients.at(client).misses;
     }
     const auto is_left_out = [&](const Outcome& outcome) {
-      const NodeSet needed = answer.metadata_continues() ? outcome.needed : after.up;
+      const NodeSet needed =
+          answer.metadata_continues() && !is_unsettled ? outcome.needed : after.up;
       return (misses & needed) != 0 || beyond.contains(outcome.leader);
     };
     if (std::ranges::any_of(outcomes, is_left_out)) answer.add_cut_off_hosts(name);

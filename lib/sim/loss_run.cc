@@ -30,13 +30,13 @@ std::vector<HostPlan> DrawHosts(Random& random) {
   std::vector<HostPlan> plans;
   for (uint64_t i = 0; i < storage; ++i) {
     const uint64_t site = i < 3 ? i % sites : random.Below(sites);
-    plans.push_back(
-        {.site = sites > 1 ? absl::StrCat("s", site + 1) : "",
-         .rack = racks > 0 ? absl::StrCat("r", random.Below(racks) + 1) : "",
-         .has_daemon = i<(has_one_daemon ? 1u : 3u - has_witness),
-                         .disks = static_cast<int>(1 + random.Below(2)),
-                         .disk_bytes = (1 + random.Below(4)) << 30, .has_hard_disks = i> 0 &&
-                       random.OneIn(1, 4)});
+    const uint64_t daemons = has_one_daemon ? 1 : 3 - has_witness;
+    plans.push_back({.site = sites > 1 ? absl::StrCat("s", site + 1) : "",
+                     .rack = racks > 0 ? absl::StrCat("r", random.Below(racks) + 1) : "",
+                     .has_daemon = (i < daemons),
+                     .disks = static_cast<int>(1 + random.Below(2)),
+                     .disk_bytes = (1 + random.Below(4)) << 30,
+                     .has_hard_disks = i != 0 && random.OneIn(1, 4)});
   }
   if (has_witness) plans.push_back({.has_daemon = true, .is_witness = true});
   return plans;

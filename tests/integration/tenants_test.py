@@ -134,6 +134,8 @@ class RestrictedHostTest(TenantTest):
         load.read_all()
         self.until("all is read", load.quiet)
         self.assertEqual(load.wrong, [])
+        self.until("etcd has restarted with the new keys",
+                   lambda: "metadata-restart" not in {kind for kind, _ in self.kinds()})
         self.assertEqual({kind for kind, _ in self.kinds()}, {"metadata", "too-few-hosts"})
 
     def writer(self, uri):

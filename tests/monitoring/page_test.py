@@ -39,7 +39,8 @@ class PageTest(BrowserTest):
         def is_same():
             status = cluster.status()
             shown = self.texts("#findings details:not(.note) summary span")
-            return (self.texts("#summary") == [status["summary"]]
+            line = f'{status["summary"]}; survives the loss of: {status["survives"]["text"]}'
+            return (self.texts("#summary") == [line]
                     and sorted(shown) == sorted(status["reasons"] + status["warnings"]))
 
         cluster.wait("the page says what status says", is_same)

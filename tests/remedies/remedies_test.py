@@ -29,7 +29,8 @@ ONLY_IN_TEXT = {
     # They mean something else: a guest, another program, a requirement, or no restart.
     "AddRefusedSessions", "AddUnencryptedDisks", "ExplainStall", "OccupyPorts", "OfListeners"}
 # Values for which an id does not do, by the word before them.
-VALUES = {"rotate": "switch", "service": "node 1", "role": "read"}
+VALUES = {"acceptRisk": "host",
+          "rotate": "switch", "service": "node 1", "role": "read"}
 
 CALL = re.compile(r"(?:\.Remedy|return Remedy|\bAddWarning"
                   r"|\bremedy::(Make|Option|AtNode|AtClient|Advise))\(")

@@ -3,6 +3,8 @@
 
 #include <string>
 
+#include "lib/base/reasons.h"
+#include "lib/control/released_texts.h"
 #include "lib/model/cluster_level.h"
 #include "lib/sim/admin_commands.h"
 #include "lib/sim/recurring_stalls.h"
@@ -49,6 +51,11 @@ class StallsTest : public testing::TestWithParam<int> {
   bool IsUp(uint32_t disk) {
     return cluster_.metadata().leader().state().FindDisk(disk)->disk().state() == Disk::UP;
   }
+  // As metadata reads it from a node of an older release.
+  std::string ReasonInText(uint32_t disk) {
+    const Disk& known = cluster_.metadata().leader().state().FindDisk(disk)->disk();
+    return control::CauseInReleasedText(known.state_reason()).reason();
+  }
   void StallNode(size_t id, int times, int64_t stall_ms = 1500, int64_t every_ms = 4000) {
     for (int i = 0; i < times; ++i) {
       cluster_.nodes()[id - 1]->Stall(0, Duration::Millis(stall_ms));
@@ -80,6 +87,7 @@ TEST_F(StallsTest, AStallingNodeStaysOutUntilItsStallsEnd) {
   StallNode(2, 2);
   EXPECT_EQ(Warnings(), "");
   StallNode(2, 2);
+  EXPECT_EQ(ReasonInText(201), reasons::kNodeSlow);
   cluster_.load().Run(false);
   for (int i = 0; i < 6; ++i) {
     ASSERT_FALSE(IsUp(201)) << i;
@@ -90,6 +98,7 @@ TEST_F(StallsTest, AStallingNodeStaysOutUntilItsStallsEnd) {
 
 TEST_F(StallsTest, AStallingDriveStaysOutUntilItsStallsEnd) {
   StallDrive(301, 4, 4000);
+  EXPECT_EQ(ReasonInText(301), reasons::kDiskSlow);
   cluster_.load().Run(false);
   for (int i = 0; i < 6; ++i) {
     ASSERT_FALSE(IsUp(301)) << i;

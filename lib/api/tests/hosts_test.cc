@@ -265,6 +265,14 @@ TEST_F(HostsTest, ANewLeaderAssumesItsOwnRunnerForAHostThatIsDown) {
               ElementsAre(testing::MatchesRegex("kubectl .*nodeName=h4")));
 }
 
+TEST_F(HostsTest, AHostWithoutPowerIsDownAlthoughItsConnectionsStayOpen) {
+  cluster.node(4).mute = cluster.client(2).mute = true;
+  Run(11);
+  EXPECT_EQ(FindingOf("host-down").text(), "h4 is down");
+  EXPECT_THAT(Call<StatusAnswer>(StatusRequest())->summary(), HasSubstr(" 1/1 clients up"));
+  EXPECT_EQ(Call<ClientStatusAnswer>(ClientStatusRequest())->clients(1).status(), "down");
+}
+
 TEST_F(HostsTest, AHostThatIsDownIsOneFindingWithDetails) {
   cluster.node(4).Kill(/*refused=*/true);
   Run(2);

@@ -95,6 +95,29 @@ TEST_F(LossesTest, ABrokenLinkBetweenFollowersEndsFailover) {
   EXPECT_FALSE(Call<MaintenanceStatusAnswer>(check)->may_stop());
 }
 
+TEST_F(LossesTest, NoNodeOfASiteThatIsCutOffIsCalledDead) {
+  LayOut("xyzy");
+  health::NoteUnreached(
+      "b", {"a:7488"}, [](const std::string&) { return true; }, quorum_.status);
+  for (const uint32_t node : {2, 4}) cluster.node(node).Kill(/*refused=*/false);
+  cluster.Run(Duration::Seconds(10));
+  EXPECT_THAT(Status().reasons(), testing::Contains(HasSubstr("d is cut off")));
+  EXPECT_THAT(Status().reasons(), testing::Not(testing::Contains(HasSubstr("node 4 is down"))));
+}
+
+TEST_F(LossesTest, APeerMayReconnectDuringARotation) {
+  LayOut("---");
+  metadata::Command rotate;
+  SecretRotation& rotation = *rotate.mutable_change_security()->mutable_rotation();
+  rotation = Parsed<SecretRotation>("phase: ADD number: 2 fingerprint: 7");
+  ASSERT_EQ(cluster.Do(rotate).status(), absl::OkStatus());
+  cluster.node(2).Kill(/*refused=*/false);
+  cluster.Run(Duration::Millis(500));
+  EXPECT_THAT(Status().reasons(), testing::IsEmpty());
+  cluster.Run(Duration::Seconds(3));
+  EXPECT_FALSE(Status().healthy());
+}
+
 TEST_F(LossesTest, APlannedRestartOfEtcdIsANote) {
   LayOut("-");
   quorum_.status.mutable_etcd(0)->set_answers(false);
@@ -130,7 +153,9 @@ TEST_F(LossesTest, ARiskIsAcceptedOnlyForThePlacementOfThatTime) {
   ASSERT_EQ(Change<TemplateUpdateRequest>("name: 'u' replication: 1 min_copies: 1 propagate: true"),
             absl::OkStatus());
   EXPECT_THAT(Risk(), HasSubstr("template u would lose data"));
-  ASSERT_EQ(Change<RiskAcceptRequest>("volume: 'w' host: true"), absl::OkStatus());
+  EXPECT_THAT(Change<RiskAcceptRequest>("volume: 'w' host: true").message(),
+              HasSubstr("template u"));
+  ASSERT_EQ(Change<RiskAcceptRequest>("template_name: 'u' host: true"), absl::OkStatus());
   EXPECT_EQ(Risk(), "");
   ASSERT_EQ(Change<RiskAcceptRequest>("template_name: 'u'"), absl::OkStatus());
   EXPECT_NE(Risk(), "");

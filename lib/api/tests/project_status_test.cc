@@ -77,6 +77,34 @@ TEST_F(ProjectStatusTest, AStallCountsIfItConcernsTheProject) {
   EXPECT_THAT(Said(), IsUnhealthy("the client is silent"));
 }
 
+TEST_F(ProjectStatusTest, AClientThatIsDownCounts) {
+  cluster.client(2).Kill(/*refused=*/true);
+  cluster.Run(Duration::Seconds(1));
+  EXPECT_THAT(Said(), IsUnhealthy("the client of acme-v is down"));
+}
+
+TEST_F(ProjectStatusTest, RecurringWaitsAreAWarning) {
+  for (const std::string name : {"other-v", "other-v", "other-v", "acme-v"}) {
+    EXPECT_THAT(Said(), Not(HasSubstr("keep waiting")));
+    ToMetadata message;
+    OpenRequest& wait = *message.mutable_heartbeat()->mutable_delays()->add_waits();
+    wait.set_volume(cluster.state().FindVolume(name)->id());
+    wait.set_age_ms(1500);
+    cluster.client(2).Say(message);
+    cluster.Run(Duration::Seconds(5));
+  }
+  EXPECT_THAT(Said(), HasSubstr("requests to acme-v keep waiting"));
+}
+
+TEST_F(ProjectStatusTest, LostBlocksCount) {
+  ToMetadata message;
+  DiskRoom& room = *message.mutable_heartbeat()->add_disks();
+  room = *cluster.leader().live().room(10);
+  room.mutable_scrub()->add_lost()->set_lineage(cluster.state().FindVolume("acme-v")->lineage());
+  cluster.node(1).Say(message);
+  EXPECT_THAT(Said(), IsUnhealthy("reads of acme-v may fail"));
+}
+
 TEST_F(ProjectStatusTest, AQuotaThatIsUsedUpIsAWarning) {
   Must("ProjectUpdate", "name: 'acme' settings { volume_bytes: 8192 }");
   EXPECT_THAT(Said(), Not(HasSubstr("used up")));

@@ -149,6 +149,7 @@ void AddFaultTolerance(MetadataStatusAnswer& answer) {
   AddDaemonWarnings(answer);
   AddEtcdWarnings(answer);
   if (answer.warnings().empty() && answer.etcd_is_own() && !answer.stands_still() &&
+      std::ranges::none_of(answer.daemons(), &Daemon::restarts_member) &&
       std::ranges::count(answer.etcd(), false, &Member::learner) < 3) {
     AddWarning({"metadata has fewer than three votes in etcd: " + answer.outlook(),
                 "a third daemon is missing, or is still joining",

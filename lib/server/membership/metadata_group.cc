@@ -104,6 +104,9 @@ void EtcdMetadataGroup::AddMember(const env::EtcdMemberHealth& member,
 // The daemons take turns, so two missing members are no plan.
 void EtcdMetadataGroup::NotePlannedRestart(MetadataStatusAnswer& answer) const {
   const auto& members = answer.etcd();
+  if (reactor_.Now() < restarts_until_ && members.empty()) {  // They are asked with new keys.
+    for (auto& daemon : *answer.mutable_daemons()) daemon.set_restarts_member(daemon.leads());
+  }
   const auto missing = std::ranges::find_if_not(members, health::Votes);
   if (reactor_.Now() >= restarts_until_ || missing == members.end() ||
       std::ranges::count_if(members, &MetadataStatusAnswer::EtcdMember::answers) + 1 <

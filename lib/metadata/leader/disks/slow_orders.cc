@@ -17,14 +17,19 @@ constexpr Duration kStallIsNewFor = Duration::Seconds(4);
 
 SlowDisks::Slow OrderForStalls(const Disk& disk, Part part, const Stalls::Recurring& stalls) {
   const bool of_node = part.kind == Part::kNode;
-  return {.disk = disk.id(),
-          .node = disk.node(),
-          .why = absl::StrCat(of_node ? "its node keeps" : "it keeps", " stalling: ", stalls.times,
-                              " times within a minute; it returns automatically when that ends",
-                              of_node ? "" : ": check the drive and its cable"),
-          .enough_us = control::MillisOf(control::kStallProbeLimit) * 1000,
-          .measure = of_node ? SlowDisk::NODE_LAG : SlowDisk::WRITES,
-          .of_journal = part.kind == Part::kJournal};
+  return {
+      .disk = disk.id(),
+      .node = disk.node(),
+      // Older nodes pass on only the text, whose first words give the cause.
+      .why = absl::StrCat(!of_node             ? "it is slow: it"
+                          : stalls.did_not_run ? "its node is slow: it"
+                                               : "its node is slow: the node or the network to it",
+                          " keeps stalling, ", stalls.times,
+                          " times within a minute; it returns automatically when that ends",
+                          of_node ? "" : ": check the drive and its cable"),
+      .enough_us = control::MillisOf(control::kStallProbeLimit) * 1000,
+      .measure = of_node ? SlowDisk::NODE_LAG : SlowDisk::WRITES,
+      .of_journal = part.kind == Part::kJournal};
 }
 
 }  // namespace

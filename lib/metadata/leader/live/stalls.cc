@@ -130,7 +130,9 @@ void Stalls::CountWaits(uint32_t client, const Periods& waits) {
     worst.should_leave = should_leave;
     worst.last = last;
   }
-  if (all.times >= kRecurs && !is_explained) other_waits_[client] = all;
+  if (all.times < kRecurs) return;
+  if (!is_explained) other_waits_[client] = all;
+  for (const Period& wait : waits) delayed_volumes_.insert(wait.request.volume());
 }
 
 void Stalls::CountStalls(Part part, const Periods& stalls) {
@@ -180,6 +182,7 @@ void Stalls::Tick(Instant now) {
   });
   recurring_.clear();
   other_waits_.clear();
+  delayed_volumes_.clear();
   for (const auto& [part, stalls] : stalls_) CountStalls(part, stalls);
   for (const auto& [client, waits] : waits_) CountWaits(client, waits);
   for (auto& [part, one] : recurring_) {

@@ -55,6 +55,8 @@ class Stalls {
   // As of the last Tick.
   const std::map<Part, Recurring>& recurring() const { return recurring_; }
   const std::map<uint32_t, Waits>& other_waits() const { return other_waits_; }  // by client
+  // That were seen waiting at a client whose waits recur, whatever the cause.
+  const std::set<uint64_t>& delayed_volumes() const { return delayed_volumes_; }
 
  private:
   // Overlapping waits or stalls make one period.
@@ -88,6 +90,7 @@ class Stalls {
   std::map<Part, Periods> stalls_;
   std::map<Part, Recurring> recurring_;
   std::map<uint32_t, Waits> other_waits_;
+  std::set<uint64_t> delayed_volumes_;
 };
 
 }  // namespace storpool::metadata

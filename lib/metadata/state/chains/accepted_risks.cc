@@ -4,6 +4,7 @@
 #include <map>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "lib/metadata/state/chains/maintenance.h"
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/core/find_by_name.h"
@@ -23,7 +24,16 @@ absl::StatusOr<std::vector<uint32_t>> TablesAtRisk(const Records& r, const RiskA
   if (!c.volume().empty()) {
     const absl::StatusOr<Volume> volume = FindVolume(r, c.volume());
     if (!volume.ok()) return volume.status();
-    return TablesRead(r, *volume);
+    std::vector<uint32_t> tables = TablesRead(r, *volume);
+    std::string shared;
+    std::erase_if(tables, [&](uint32_t id) {
+      const Template* own = r.templates.Find(r.tables.Find(id)->template_id());
+      if (own != nullptr) shared = own->name();
+      return own != nullptr;
+    });
+    if (!tables.empty()) return tables;
+    return InvalidParam(absl::StrCat(c.volume(), " is placed like all of template ", shared,
+                                     ", so its risk can only be accepted for that template"));
   }
   const Template* known = FindTemplate(r, c.template_name());
   if (known == nullptr) return NoTemplate(c.template_name());
