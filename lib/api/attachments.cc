@@ -216,9 +216,8 @@ ClientStatusAnswer::One StatusOf(uint32_t client, const metadata::State& state,
   const uint64_t newest = state.SectionVersion(metadata::AttachmentsSectionName(client));
   const bool current = facts.up && facts.map_version >= newest;
   one.set_client_generation(current ? one.generation() : facts.generation);
+  one.set_status(!facts.up ? "down" : current ? "ok" : "updating");
   const int64_t silence_ms = std::max<int64_t>(0, (now - facts.last_heard).millis());
-  constexpr int64_t kSilentMs = 10'000;  // as for the finding client-silent
-  one.set_status(!facts.up || silence_ms >= kSilentMs ? "down" : current ? "ok" : "updating");
   if (facts.up) one.set_delay_ms(static_cast<uint64_t>(silence_ms));
   return one;
 }

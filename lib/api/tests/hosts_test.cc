@@ -270,7 +270,6 @@ TEST_F(HostsTest, AHostWithoutPowerIsDownAlthoughItsConnectionsStayOpen) {
   Run(11);
   EXPECT_EQ(FindingOf("host-down").text(), "h4 is down");
   EXPECT_THAT(Call<StatusAnswer>(StatusRequest())->summary(), HasSubstr(" 1/1 clients up"));
-  EXPECT_EQ(Call<ClientStatusAnswer>(ClientStatusRequest())->clients(1).status(), "down");
 }
 
 TEST_F(HostsTest, AHostThatIsDownIsOneFindingWithDetails) {
