@@ -53,6 +53,12 @@ void AddMetadataObstacles(const health::Voting& after, const MetadataStatusAnswe
             : absl::StrCat("only ", may_lead, " of ", status.daemons_size(),
                            " metadata daemons run on other machines: see 'metadata status'"));
     answer.set_passes_by_itself(false);
+  } else if (spare == 0 && !status.etcd_is_own() && !status.etcd().empty() &&
+             after.Votes() == health::QuorumOf(status) &&
+             after.Votes() == health::Voting(status).Votes()) {
+    answer.add_notes(
+        "etcd needs all its members that vote now: make sure that none of them runs on this "
+        "machine");
   } else if (spare < 0) {
     answer.add_notes(
         "metadata needs this machine, and chains need metadata to fail over: stop the node first, "

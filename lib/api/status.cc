@@ -77,7 +77,7 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
   if (answer.has_survival()) *answer.mutable_survival() = health::SurvivalOf(what_if);
   const health::Findings nodes = health::OfNodes(view, now, answer),
                          disks = health::OfDisks(leader_, now, answer),
-                         links = health::OfLinks(leader_);
+                         links = health::OfLinks(view);
   health::Findings causes = nodes;
   causes.Append(disks);
   causes.Append(links);

@@ -77,7 +77,7 @@ std::set<std::string> AwaitedDisks(const metadata::State& state,
 Findings OfNodes(const HostsView& view, Instant now, StatusAnswer& answer);
 Findings OfClients(const HostsView& view, const std::map<std::string, HostInfo>& hosts,
                    StatusAnswer& answer);
-Findings OfLinks(const metadata::Leader& leader);
+Findings OfLinks(const HostsView& view);
 Findings OfDuplicates(const metadata::Leader& leader);
 Findings OfStarvation(const metadata::Leader& leader);
 Findings OfMaintenance(const metadata::Leader& leader, Instant now);

@@ -48,14 +48,16 @@ struct Risk {
   }
 };
 
-void AddRemediesOfRisk(const Risk& risk, bool loses_data, FindingDraft& draft) {
+void AddRemediesOfRisk(const Risk& risk, bool loses_data, bool is_spread, FindingDraft& draft) {
   const auto [noun, name] = risk.Owner();
   if (!loses_data) {
     draft.Remedy("accept writes to the copies that remain",
                  {{"storpoolctl template $0 update minCopies 1",
                    risk.own() != nullptr ? name : "TEMPLATE"}});
-  } else if (risk.table.replication() > 1) {
-    draft.Remedy(absl::StrCat("add disks of another ", risk.kind, "; the copies then spread"),
+  } else if (risk.table.replication() > 1 || !is_spread) {
+    draft.Remedy(absl::StrCat("add disks of another ", risk.kind,
+                              risk.table.replication() > 1 ? "; the copies then spread"
+                                                           : "; then keep more copies"),
                  {Do::SUPPLY_DRIVE,
                   {"storpoolctl placementGroup $0 addDisk DISK_ID", risk.table.place_tail()}});
   } else if (risk.own() != nullptr) {
@@ -100,7 +102,7 @@ bool AddRisk(const Risk& risk, const NodesByDomain& domains, Findings& findings)
                    : absl::StrCat("its placement groups do not let its copies spread over ",
                                   risk.kind, "s"))
       .Until("it would survive that, or the risk is accepted");
-  AddRemediesOfRisk(risk, loses_data, draft);
+  AddRemediesOfRisk(risk, loses_data, exposed.domains.size() > 1, draft);
   return true;
 }
 

@@ -131,6 +131,29 @@ void AddBadLink(const std::string& ends, const std::string& complaint, const std
       .Remedy("if a host's address has changed, run there", {"storpoolctl cluster renumber"});
 }
 
+// A daemon that is dead counts as running for a while, but its etcd member does not answer.
+void AddUnreachedDaemon(const HostsView& view, const MetadataStatusAnswer::Daemon& daemon,
+                        Findings& findings) {
+  const metadata::NodeSet missing = NodesMissing(view, daemon);
+  const auto& members = view.metadata.etcd();
+  const auto member =
+      std::ranges::find(members, daemon.name(), &MetadataStatusAnswer::EtcdMember::name);
+  if (missing == 0 || daemon.witness() || (member != members.end() && !member->answers())) return;
+  std::vector<uint32_t> nodes;
+  for (metadata::NodeSet rest = missing; rest != 0; rest &= rest - 1)
+    nodes.push_back(metadata::FirstNode(rest));
+  const std::string who =
+      absl::StrCat(nodes.size() == 1 ? "node " : "nodes ", absl::StrJoin(nodes, ", "));
+  findings
+      .Add(Finding::WARNING, "metadata-link", "metadata daemon " + daemon.address(),
+           absl::StrCat(who, " cannot reach the metadata daemon at ", daemon.address(),
+                        ", and would be cut off if it took the lead"))
+      .Because("connections to that port fail: they are blocked, or the daemon has just stopped")
+      .Until("they succeed")
+      .Remedy("open the port in the firewall, or fix the route; this command tests it",
+              {Do::REPAIR_NETWORK, "storpoolctl doctor"}, Subject("node", nodes.front()));
+}
+
 }  // namespace
 
 const char* OldMetadataCaution(const metadata::Leader& leader, uint32_t node) {
@@ -190,8 +213,10 @@ Findings OfClients(const HostsView& view, const Hosts& hosts, StatusAnswer& answ
   return findings;
 }
 
-Findings OfLinks(const metadata::Leader& leader) {
+Findings OfLinks(const HostsView& view) {
+  const metadata::Leader& leader = view.leader;
   Findings findings;
+  for (const auto& daemon : view.metadata.daemons()) AddUnreachedDaemon(view, daemon, findings);
   const metadata::BadLinks& links = leader.live().bad_links();
   for (const auto& [one, other] : links.nodes()) {
     AddBadLink(absl::StrCat("nodes ", one, " and ", other), links.ComplaintOf({one, other}),

@@ -25,7 +25,8 @@ std::string WhyNothingChanges(const MetadataStatusAnswer& status) {
   const auto answering =
       std::ranges::count_if(status.etcd(), &MetadataStatusAnswer::EtcdMember::answers);
   return absl::StrCat("etcd has no quorum: ", answering, " of ", status.etcd_size(),
-                      " members answer");
+                      " members answer",
+                      answering >= QuorumOf(status) ? ", but they elect no leader" : "");
 }
 
 // The parts of which metadata cannot lose one, for people.
@@ -72,9 +73,8 @@ void AddLinkWarnings(MetadataStatusAnswer& status) {
       AddWarning(
           {.text = absl::StrCat("the link between ", ends, " is broken: ", status.outlook()),
            .cause = absl::StrCat("both metadata daemons run, but that at ", daemons[from].address(),
-                                 " does not reach the etcd ports "
-                                 "of that at ",
-                                 to->address()),
+                                 " does not reach the etcd ports of that at ", to->address(),
+                                 ", or too slowly for an election"),
            .ends = "the link has worked for some seconds",
            .remedy = "fix the network between them (firewall, routes, cables)",
            .steps = {remedy::Do::REPAIR_NETWORK},

@@ -85,6 +85,17 @@ bool IsCutOff(const HostsView& view, uint32_t node, Instant now) {
   });
 }
 
+NodeSet NodesMissing(const HostsView& view, const MetadataStatusAnswer::Daemon& daemon) {
+  NodeSet nodes = 0;
+  if (daemon.leads() || !daemon.runs()) return nodes;
+  for (const auto& [id, node] : view.leader.state().nodes()) {
+    const metadata::PeerFacts facts = view.leader.live().node(node.id());
+    if (facts.up && facts.unreached_daemons.contains(daemon.address()))
+      nodes |= OnlyNode(node.id());
+  }
+  return nodes;
+}
+
 WhatIf::WhatIf(const HostsView& view, const Hosts& hosts, Instant now)
     : view_(view), hosts_(hosts), state_(view.leader.state()), now_(now) {
   domains_ = DomainsOf(hosts, TopologyWith(Copies::kCurrent));
@@ -120,7 +131,7 @@ NodeSet WhatIf::NodesOf(const HostNames& hosts) const {
   return nodes;
 }
 
-Voting WhatIf::VotingAfter(const Loss& loss, Voting voting) const {
+Voting WhatIf::VotingAfter(const Loss& loss, Voting voting, bool assumes_worst) const {
   const auto is_on = [this](const HostNames& names) {
     return [this, &names](const Voting::Part& part) {
       if (!part.host.empty()) return names.contains(part.host);
@@ -131,6 +142,22 @@ Voting WhatIf::VotingAfter(const Loss& loss, Voting voting) const {
     };
   };
   voting.Lose(is_on(loss.hosts));
+  if (assumes_worst && !view_.metadata.etcd_is_own()) {
+    const auto has_member = [&](const std::string& host) {
+      const HostNames one = {host};
+      return std::ranges::any_of(voting.parts(), [&](const Voting::Part& part) {
+        return part.is_voter && is_on(one)(part);
+      });
+    };
+    int64_t left = std::ranges::count_if(loss.hosts, std::not_fn(has_member));
+    voting.Lose([&](const Voting::Part& part) {
+      const auto is_there = [&](const auto& host) {
+        return std::ranges::count(host.second.addresses(), part.ip) > 0;
+      };
+      return part.votes && part.host.empty() && std::ranges::none_of(hosts_, is_there) &&
+             left-- > 0;
+    });
+  }
   for (const auto& [ones, others] : loss.links) voting.Cut(is_on(ones), is_on(others));
   return voting;
 }
@@ -175,7 +202,7 @@ WhatIf::Outcome WhatIf::WithoutMetadata(const Loss& loss, Copies copies) const {
 }
 
 std::vector<WhatIf::Outcome> WhatIf::OutcomesOf(const Loss& loss, Copies copies) const {
-  const Voting voting = VotingAfter(loss, Voting(view_.metadata));
+  const Voting voting = VotingAfter(loss, Voting(view_.metadata), copies != Copies::kHoped);
   std::vector<const Voting::Part*> leaders = voting.Leaders();
   if (leaders.empty()) return {WithoutMetadata(loss, copies)};
   const bool hands_over = state_.cluster_level() >= model::kHandoverLevel;
@@ -192,6 +219,8 @@ std::vector<WhatIf::Outcome> WhatIf::OutcomesOf(const Loss& loss, Copies copies)
       if (ones.contains(host)) seen.up &= ~NodesOf(others);
       if (others.contains(host)) seen.up &= ~NodesOf(ones);
     }
+    const NodeSet missing = NodesMissing(view_, *leader->daemon);
+    seen.up &= ~missing;
     const NodeSet heard = seen.up;
     if (hands_over && (!after.cuts.empty() || !loss.links.empty()) && NodesOf({host}) != 0) {
       best = std::max(best, metadata::BestGroup(seen).rank.served());
@@ -206,6 +235,7 @@ std::vector<WhatIf::Outcome> WhatIf::OutcomesOf(const Loss& loss, Copies copies)
     Outcome& outcome = outcomes.emplace_back();
     outcome.needed = company.group() != 0 ? company.group() : t.up;
     outcome.leader = view.first;
+    outcome.unheard = after.up & ~heard;
     for (const auto& [id, table] : *t.tables) {
       std::vector<int8_t>& left = outcome.copies[id];
       left.reserve(table.chains.size());
@@ -315,12 +345,19 @@ void WhatIf::AddVolumes(const Loss& loss, const std::vector<Outcome>& worst,
 void WhatIf::AddCutOffHosts(const Loss& loss, const std::vector<Outcome>& outcomes,
                             WhatIfAnswer& answer) const {
   const Topology after = After(loss, Copies::kHoped);
-  // Copies that arrive meanwhile may make the other end of a link the better one.
-  const bool is_unsettled = std::ranges::any_of(*after.tables, [this](const auto& table) {
-    const auto& current = TopologyWith(Copies::kCurrent).tables->at(table.first).chains;
-    return !std::ranges::equal(table.second.chains, current, {}, &Topology::Chain::all,
-                               &Topology::Chain::all);
-  });
+  // Copies that arrive meanwhile, or a daemon that returns, may favour the other end of a link.
+  const Voting voting(view_.metadata);
+  const auto is_absent = [](const Voting::Part& part) {
+    return (part.is_voter && !part.votes) ||
+           (part.daemon != nullptr && !part.daemon->witness() && !part.may_lead);
+  };
+  const bool is_unsettled =
+      std::ranges::any_of(voting.parts(), is_absent) ||
+      std::ranges::any_of(*after.tables, [this](const auto& table) {
+        const auto& current = TopologyWith(Copies::kCurrent).tables->at(table.first).chains;
+        return !std::ranges::equal(table.second.chains, current, {}, &Topology::Chain::all,
+                                   &Topology::Chain::all);
+      });
   for (const auto& [name, info] : hosts_) {
     if (loss.hosts.contains(name) || info.host().witness() || info.clients().empty()) continue;
     const NodeSet own = after.NodesOfHost(name);
@@ -337,7 +374,8 @@ void WhatIf::AddCutOffHosts(const Loss& loss, const std::vector<Outcome>& outcom
     const auto is_left_out = [&](const Outcome& outcome) {
       const NodeSet needed =
           answer.metadata_continues() && !is_unsettled ? outcome.needed : after.up;
-      return (misses & needed) != 0 || beyond.contains(outcome.leader);
+      return (misses & needed) != 0 || beyond.contains(outcome.leader) ||
+             (own & outcome.unheard) != 0;
     };
     if (std::ranges::any_of(outcomes, is_left_out)) answer.add_cut_off_hosts(name);
   }
@@ -361,6 +399,10 @@ WhatIfAnswer WhatIf::Answer(const Loss& loss) const {
     answer.add_causes(answer.metadata_continues()
                           ? "the current copies of some data are on hosts that are down or cut off"
                           : "without metadata, a chain cannot go on without one of its mirrors");
+  }
+  if (!voting.Continues() && VotingAfter(loss, Voting(view_.metadata), false).Continues()) {
+    answer.add_causes(
+        "external etcd members may run on the lost hosts: their addresses are no host's");
   }
   if (answer.writes_wait() > 0) answer.add_causes("fewer copies remain than minCopies asks for");
   return answer;

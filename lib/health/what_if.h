@@ -46,7 +46,8 @@ class WhatIf {
   bool Survives(const Loss& loss) const;
   // Whether that holds for the loss of each single disk.
   bool SurvivesAnyDisk() const;
-  Voting VotingAfter(const Loss& loss, Voting voting) const;
+  // Each lost host is taken to run one of the external etcd members whose machine is unknown.
+  Voting VotingAfter(const Loss& loss, Voting voting, bool assumes_worst = true) const;
 
   // The chains of a table that have all their copies, but would keep fewer than `least` after the
   // loss of one of the `domains`; and those domains. Links and metadata are left aside.
@@ -76,6 +77,7 @@ class WhatIf {
     static constexpr int8_t kDataLost = -1;
     std::map<uint32_t, std::vector<int8_t>> copies;  // that serve, by table and index of the chain
     metadata::NodeSet needed = 0;                    // that a client must reach
+    metadata::NodeSet unheard = 0;                   // by the leader, although they run
     std::string leader;                              // its host
   };
   using Effects = std::map<const Volume*, WhatIfAnswer::Effect>;
@@ -99,6 +101,9 @@ class WhatIf {
 
 // Whether the node runs, although the leader does not hear it: others do, or its host says so.
 bool IsCutOff(const HostsView& view, uint32_t node, Instant now);
+
+// The nodes that are up, and have said that they do not reach this daemon, which runs.
+metadata::NodeSet NodesMissing(const HostsView& view, const MetadataStatusAnswer::Daemon& daemon);
 
 // losses.cc
 absl::StatusOr<Loss> LossOf(const WhatIfRequest& request, const WhatIf& what_if);

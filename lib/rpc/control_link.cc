@@ -6,6 +6,7 @@
 #include <grpcpp/impl/rpc_method.h>
 #include <grpcpp/support/client_callback.h>
 
+#include <algorithm>
 #include <condition_variable>
 #include <mutex>
 #include <optional>
@@ -29,6 +30,9 @@ constexpr int kQuickVisits = 12;
 constexpr Duration kQuickVisitPause = Duration::Millis(250);
 // Between two visits, and the time that the connection of one may take.
 constexpr Duration kVisitPause = Duration::Seconds(2);
+
+// Long enough for two lost packets.
+constexpr Duration kFollowerAnswersWithin = Duration::Millis(3500);
 
 std::optional<uint64_t> TermOf(const FromMetadata& message) {
   if (message.has_registered()) return message.registered().term();
@@ -243,6 +247,8 @@ void ControlLink::Send(const ToMetadata& message) {
   who.set_takes_stop_order(options_.on_stop != nullptr);
   who.set_takes_security_orders(options_.on_security_order != nullptr);
   history_.Complete(who);
+  is_node_ = who.has_node();
+  for (auto& [address, follower] : followers_) follower.is_reported = false;
   may_visit_ = !who.client().leased();                   // Those are many, and short-lived.
   if (who.client().leased()) return call_->Send(hello);  // It has no id to keep over a restart.
   if (!host_slot_) {
@@ -367,6 +373,29 @@ void ControlLink::OnAddresses(const MetadataAddresses& message) {
   if (options_.on_learned) options_.on_learned(learned);
   history_.OnAddresses(learned);
   SendVisitor();
+  if (!is_node_) return;
+  std::erase_if(followers_,
+                [&](const auto& one) { return std::ranges::count(learned, one.first) == 0; });
+  for (const std::string& address : learned) {
+    if (followers_.contains(address)) continue;
+    followers_[address].port =
+        std::make_unique<env::PortProbe>(reactor_, address, kFollowerAnswersWithin);
+  }
+  if (!try_followers_.active()) try_followers_.StartIn(kVisitPause);
+}
+
+void ControlLink::TryFollowers() {
+  if (followers_.size() > 1) try_followers_.StartIn(kVisitPause);
+  for (auto& [address, follower] : followers_) {
+    if (!up_ || address == next_.address) continue;
+    follower.port->Try();
+    const bool is_blocked = follower.port->is_blocked();
+    if (std::exchange(follower.is_reported, is_blocked) == is_blocked) continue;
+    ToMetadata message;
+    message.mutable_suspect()->set_address(address);
+    message.mutable_suspect()->set_silent(is_blocked);
+    Send(message);
+  }
 }
 
 void ControlLink::OnStop(const StopOrder& order) {

@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -22,6 +23,7 @@
 #include "lib/control/link.h"
 #include "lib/env/log_sink.h"
 #include "lib/env/posix/host_slot.h"
+#include "lib/env/posix/port_probe.h"
 #include "lib/env/reactor.h"
 #include "lib/rpc/channel.h"
 
@@ -57,6 +59,7 @@ class ControlLink final : public control::MetadataLink {
   class Call;
   class Visitor;
   void SendVisitor();
+  void TryFollowers();
   void Connect(bool in_clear);
   void Warn(const std::string& text);
   void OnCertificateRefused(const std::string& fault);
@@ -87,6 +90,14 @@ class ControlLink final : public control::MetadataLink {
   env::Timer retry_;
   env::Timer silence_;  // since the last message, once there was an Alive
   int silences_ = 0;
+  // A node tells the leader which other daemons it could not follow.
+  struct Follower {
+    std::unique_ptr<env::PortProbe> port;
+    bool is_reported = false;
+  };
+  std::map<std::string, Follower> followers_;  // by address
+  bool is_node_ = false;
+  env::Timer try_followers_{reactor_, [this] { TryFollowers(); }};
   uint64_t call_number_ = 0;  // posts of an earlier call are recognized by it
   std::shared_ptr<Call> call_;
   // Of that call, unless it is in the clear.

@@ -118,6 +118,40 @@ TEST_F(LossesTest, APeerMayReconnectDuringARotation) {
   EXPECT_FALSE(Status().healthy());
 }
 
+TEST_F(LossesTest, NodesThatDoNotReachAFollowerEndFailover) {
+  LayOut("---");
+  const auto report = [this](bool is_blocked) {
+    for (const auto& [node, daemon] : {std::pair{2, "c:7480"}, {3, "b:7480"}}) {
+      ToMetadata message;
+      message.mutable_suspect()->set_address(daemon);
+      message.mutable_suspect()->set_silent(is_blocked);
+      cluster.node(node).Say(message);
+    }
+  };
+  report(true);
+  EXPECT_THAT(Status().warnings(),
+              testing::Contains(HasSubstr("node 2 cannot reach the metadata daemon at c:7480")));
+  EXPECT_THAT(Status().survival().except(), ElementsAre("host a"));
+  EXPECT_EQ(WhatIf("hosts: 'a'")->cut_off_hosts_size(), 2);
+  report(false);
+  EXPECT_TRUE(Status().survival().any_host());
+}
+
+TEST_F(LossesTest, AnExternalEtcdMemberMayRunOnAnyHost) {
+  LayOut("---");
+  quorum_.status.set_etcd_is_own(false);
+  for (auto& member : *quorum_.status.mutable_etcd())
+    member.set_address("other-" + member.address());
+  EXPECT_TRUE(Status().survival().any_host());
+  quorum_.status.mutable_etcd(2)->set_answers(false);
+  EXPECT_FALSE(WhatIf("hosts: 'b'")->metadata_continues());
+  EXPECT_TRUE(WhatIf("hosts: 'b'")->volumes(0).uncertain());
+  EXPECT_THAT(WhatIf("hosts: 'b'")->causes(), testing::Contains(HasSubstr("external etcd")));
+  const auto check = Parsed<MaintenanceStatusRequest>("node: 2");
+  EXPECT_THAT(Call<MaintenanceStatusAnswer>(check)->notes(),
+              testing::Contains(HasSubstr("etcd needs all")));
+}
+
 TEST_F(LossesTest, APlannedRestartOfEtcdIsANote) {
   LayOut("-");
   quorum_.status.mutable_etcd(0)->set_answers(false);

@@ -138,7 +138,9 @@ std::vector<EtcdMemberHealth> EtcdHealth::members() const {
   for (const Known& known : known_) {
     if (!known.asked) return {};
     result.push_back(known.health);
-    result.back().peer_port_is_blocked = known.peer_port && known.peer_port->is_blocked();
+    if (!known.peer_port) continue;
+    result.back().peer_port_is_blocked = known.peer_port->is_blocked();
+    result.back().round_trip = known.peer_port->round_trip();
   }
   return result;
 }

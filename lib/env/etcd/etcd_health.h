@@ -12,7 +12,7 @@
 #include "absl/status/statusor.h"
 #include "lib/env/etcd/etcd_options.h"
 #include "lib/env/etcd/etcd_questions.h"
-#include "lib/env/etcd/port_probe.h"
+#include "lib/env/posix/port_probe.h"
 #include "lib/env/reactor.h"
 
 namespace grpc {
@@ -32,6 +32,7 @@ struct EtcdMemberHealth {
   std::string name;     // empty until some member has told it
   bool answers = false;
   bool peer_port_is_blocked = false;  // from here, although it answers
+  Duration round_trip;                // to its peer port; zero: unknown
   Instant answers_since;
   bool leads = false;
   bool lacks_leader = false;  // it answers, and has no majority with it

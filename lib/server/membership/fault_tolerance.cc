@@ -161,6 +161,28 @@ void AddFaultTolerance(MetadataStatusAnswer& answer) {
   AddSpaceWarnings(answer);
 }
 
+void AddRoundTripWarning(const std::string& name, Duration round_trip,
+                         MetadataStatusAnswer& answer) {
+  constexpr int64_t kRoundTripMsMax = 50;
+  const auto leader = std::ranges::find_if(answer.daemons(), &Daemon::leads);
+  const auto other = std::ranges::find(answer.daemons(), name, &Daemon::name);
+  if (round_trip.millis() <= kRoundTripMsMax || leader == answer.daemons().end() ||
+      other == answer.daemons().end()) {
+    return;
+  }
+  const std::string ends = health::NameOfDaemon(*leader) + " and " + health::NameOfDaemon(*other);
+  AddWarning({.text = absl::StrCat("the network between ", ends, " has a round trip of ",
+                                   round_trip.millis(), " ms, above the limit of ", kRoundTripMsMax,
+                                   " ms"),
+              .cause = "etcd then takes longer to elect a leader, or fails to",
+              .ends = "a round trip is within the limit",
+              .remedy = "fix the network between them, or use a nearer host; this command tests it",
+              .steps = {Do::REPAIR_NETWORK, "storpoolctl doctor"},
+              .kind = "link-slow",
+              .subject = ends},
+             answer);
+}
+
 // These versions do not store all changes of membership where 3.6 reads them, and our members all
 // join as learners and are promoted.
 std::string EtcdUpgradeNote(const MetadataStatusAnswer& answer) {

@@ -4,12 +4,16 @@
 
 #include <string>
 
+#include "lib/base/types.h"
 #include "storpool/v1/admin.pb.h"
 
 namespace storpool::server {
 
 // Fills `outlook`, `stands_still` and `warnings` from the daemons and members in `answer`.
 void AddFaultTolerance(MetadataStatusAnswer& answer);
+// `round_trip`: from the leader to the etcd member of the daemon with this name.
+void AddRoundTripWarning(const std::string& name, Duration round_trip,
+                         MetadataStatusAnswer& answer);
 
 // What to do before upgrading etcd, or empty. Not a warning: distributions ship these versions.
 std::string EtcdUpgradeNote(const MetadataStatusAnswer& answer);

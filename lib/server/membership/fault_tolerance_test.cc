@@ -54,6 +54,16 @@ TEST_F(FaultToleranceTest, SaysHowManyMayBeLost) {
   EXPECT_FALSE(status_.stands_still());
 }
 
+TEST_F(FaultToleranceTest, WarnsOfALongRoundTripToAMember) {
+  AddRoundTripWarning("name-b", Duration::Millis(50), status_);
+  EXPECT_EQ(status_.findings_size(), 0);
+  AddRoundTripWarning("name-c", Duration::Millis(160), status_);
+  ASSERT_EQ(status_.findings_size(), 1);
+  EXPECT_EQ(status_.findings(0).kind(), "link-slow");
+  EXPECT_TRUE(
+      status_.warnings(0).ends_with("c:7480 has a round trip of 160 ms, above the limit of 50 ms"));
+}
+
 TEST_F(FaultToleranceTest, SaysWhyNothingCanBeChanged) {
   status_.mutable_etcd(0)->set_lacks_majority(true);
   status_.mutable_etcd(1)->set_answers(false);

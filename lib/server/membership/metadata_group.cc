@@ -18,6 +18,8 @@ constexpr Duration kTryAgain = Duration::Millis(200);
 constexpr Duration kTryFor = Duration::Seconds(8);
 // Until then, what others say of a member may be from before it started.
 constexpr Duration kReportsCatchUp = Duration::Seconds(15);
+// An election takes two round trips, and is given up after 500 ms or more.
+constexpr Duration kRoundTripToVoteMax = Duration::Millis(250);
 
 }  // namespace
 
@@ -25,7 +27,9 @@ shared_log::Roster::Condition EtcdMetadataGroup::OwnCondition() const {
   const embed::FolderSpace space = embed::SpaceOf(folder_);
   std::vector<std::string> unreached;
   for (const env::EtcdMemberHealth& member : etcd_->members()) {
-    if (!member.answers || member.peer_port_is_blocked) unreached.push_back(member.address);
+    if (!member.answers || member.peer_port_is_blocked || member.round_trip > kRoundTripToVoteMax) {
+      unreached.push_back(member.address);
+    }
   }
   return {supervisor_ == nullptr ? "" : supervisor_->error(),
           space.file_system_bytes,
@@ -78,6 +82,9 @@ MetadataStatusAnswer EtcdMetadataGroup::Status() const {
   }
   NotePlannedRestart(answer);
   AddFaultTolerance(answer);
+  for (const env::EtcdMemberHealth& member : etcd_->members()) {
+    AddRoundTripWarning(member.name, member.round_trip, answer);
+  }
   return answer;
 }
 

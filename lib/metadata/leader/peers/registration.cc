@@ -186,6 +186,7 @@ void Registration::Welcome(PeerState& peer) {
                                                   : context_.live.FactsOfClient(peer.id);
   context_.live.SetUp(facts, true);
   facts.stopped = false;
+  facts.unreached_daemons.clear();
   facts.registered_at = facts.last_heard = context_.Now();
   facts.up_since_seconds = context_.reactor.clock().WallSeconds();
   facts.version = peer.hello.version();

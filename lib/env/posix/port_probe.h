@@ -4,6 +4,8 @@
 // it. etcd logs a warning for each connection to its peer port that is not a member's.
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <optional>
 #include <string>
 
@@ -22,6 +24,8 @@ class PortProbe {
   bool is_trying() const { return look_.active(); }
   // By the last attempt that has ended.
   bool is_blocked() const { return is_blocked_; }
+  // The least of the last three handshakes, as the kernel timed them; zero before there were three.
+  Duration round_trip() const { return std::ranges::min(round_trips_); }
 
  private:
   void Look();
@@ -33,6 +37,7 @@ class PortProbe {
   std::optional<Descriptor> socket_;
   Instant deadline_;
   bool is_blocked_ = false;
+  std::array<Duration, 3> round_trips_ = {};
   Timer look_;
 };
 

@@ -1,4 +1,4 @@
-#include "lib/env/etcd/port_probe.h"
+#include "lib/env/posix/port_probe.h"
 
 #include <gtest/gtest.h>
 #include <sys/socket.h>
@@ -22,7 +22,11 @@ TEST(PortProbeTest, FollowsThePortAndLeavesNoConnectionToAccept) {
   };
   EXPECT_TRUE(is_blocked());
   ASSERT_EQ(listen(server.fd(), 0), 0);
-  EXPECT_FALSE(is_blocked());
+  for (int i = 0; i < 3; ++i) {
+    EXPECT_EQ(probe.round_trip(), Duration());
+    EXPECT_FALSE(is_blocked());
+  }
+  EXPECT_GT(probe.round_trip(), Duration());
   EXPECT_LT(accept(server.fd(), nullptr, nullptr), 0);
   // With its queue full, the server drops further attempts as a firewall does.
   const Descriptor waiting(socket(AF_INET, SOCK_STREAM, 0));

@@ -1,4 +1,4 @@
-#include "lib/env/etcd/port_probe.h"
+#include "lib/env/posix/port_probe.h"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -47,6 +47,11 @@ void PortProbe::Look() {
 
 void PortProbe::End(bool is_blocked) {
   is_blocked_ = is_blocked;
+  tcp_info info = {};
+  socklen_t size = sizeof(info);
+  if (!is_blocked) getsockopt(socket_->fd(), IPPROTO_TCP, TCP_INFO, &info, &size);
+  std::ranges::rotate(round_trips_, round_trips_.begin() + 1);
+  round_trips_.back() = Duration::Nanos(int64_t{info.tcpi_rtt} * 1000);
   socket_.reset();
 }
 
