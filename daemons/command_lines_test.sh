@@ -57,4 +57,25 @@ expect 1 "must be at least 64 MiB" \
 expect 1 "disk_memory: " "$node" --id=1 --cluster="$folder/cluster" --disk_memory=much
 expect 1 "a node cannot listen at 0.0.0.0:7481" \
   "$node" --id=1 --cluster="$folder/cluster" --listen=0.0.0.0:7481
+
+# A check refuses what a start refuses, and passes without disks, store or metadata.
+export STORPOOL_CLUSTER="$folder/cluster" SP_OURID=1 STORPOOL_METADATA_FOLDER="$folder/none"
+for program in "$metadata" "$node" "$client"; do
+  expect 0 "are valid" "$program" --check
+  expect 1 "a b" "$program" --check "--host=a b"
+  expect 1 "--metrics: " "$program" --check --metrics=nowhere
+  expect 2 "192.0.2.1:80 is not an address of" "$program" --check --metrics=https://192.0.2.1:80
+done
+for flag in --poll=often --encryption=often --authority=/often; do
+  expect 1 often "$node" --check $flag
+  expect 1 often "$client" --check $flag
+done
+expect 1 often "$node" --check --io=often
+expect 1 often "$client" --check --devices=often
+expect 1 /none "$client" --check --nbd_tls=/none
+expect 1 /none "$metadata" --check --certificate=/none --key=/none
+expect 1 /none "$metadata" --check --http_certificate=/none --http_key=/none
+expect 1 /none "$metadata" --check --standby=/none
+expect 0 "are valid" "$metadata" --check --floating_address=192.0.2.1/24 --http=192.0.2.1:81
+[ "$(ls "$folder")" = cluster ] || { echo "a check has written in $folder" >&2 && failed=1; }
 exit $failed

@@ -98,6 +98,10 @@ def page_of(name):
             f".SH DESCRIPTION\n{description}\n.SH OPTIONS\n")
     for flag, text in flags_of(DAEMONS[name]):
         page += f".TP\n.BI \\-\\-{roff(flag)}= VALUE\n{roff(text)}\n"
+    if name not in ("storpool_pod", "storpool_csi"):
+        page += (".TP\n.B \\-\\-check\nOnly loads the settings, also while the daemon runs. Exits "
+                 "with 0 if it would start with them, with 2 if this machine lacks an address to "
+                 "listen at, and otherwise with 1. Disks, stores and ports are not opened.\n")
     page += (".TP\n.B \\-\\-help\nPrints these options.\n"
              ".TP\n.B \\-\\-version\nPrints the release.\n")
     others = "".join(f",\n.BR {other} (8)" for other in sorted(ABOUT) if other != name)

@@ -16,6 +16,7 @@
 #include "lib/base/limits.h"
 #include "lib/embed/disks/disk_encryption.h"
 #include "lib/host/disk_keys.h"
+#include "lib/host/start_check.h"
 #include "lib/host/supervisor.h"
 #include "lib/server/config/settings.h"
 #include "lib/server/process/program.h"
@@ -54,24 +55,36 @@ absl::StatusOr<Output> CheckDiskKey(Session&, const Arguments& arguments) {
                      absl::StrCat("OK\nthe key has the fingerprint ", fingerprint, "\n"));
 }
 
-// Returns a line that says whether the node has the key now.
-std::string GiveKeyToNode(World& world, const std::string& path, const std::string& source) {
-  const std::string setting = world.Setting("STORPOOL_NODE_DISK_KEY"),
-                    file = server::SettingsPath();
+struct HostOfDisk {
+  host::HostLayout layout;
+  host::HostConfig config;
+};
+
+// This host, if it is set up with a node of the disk's cluster.
+std::optional<HostOfDisk> FindHostOfDisk(const std::string& path) {
+  const std::string file = server::SettingsPath();
   const auto layout = host::HostLayout::Of(
       file == server::kSettingsPath ? "" : std::filesystem::path(file).parent_path().string());
   const auto config = layout.ok() ? host::LoadHostConfig(*layout) : layout.status();
-  const embed::Occupant disk = embed::DiskAt(path);
-  if (!config.ok() || config->disks.empty() || disk.cluster != config->cluster.uuid) {
+  if (!config.ok() || config->disks.empty() || embed::DiskAt(path).cluster != config->cluster.uuid)
+    return std::nullopt;
+  return HostOfDisk{*layout, *config};
+}
+
+// Returns a line that says whether the node has the key now.
+std::string GiveKeyToNode(World& world, const std::optional<HostOfDisk>& own,
+                          const std::string& path, const std::string& source) {
+  if (!own) {
+    const std::string setting = world.Setting("STORPOOL_NODE_DISK_KEY");
     if (std::ranges::count(server::SplitPaths(setting), source) > 0) return "";
     return absl::StrCat("add ", source,
                         " to STORPOOL_NODE_DISK_KEY, and let the node's user read it; "
                         "the node needs no restart\n");
   }
-  host::Supervisor supervisor(*layout, {});
-  const auto systemd = host::UsesSystemd(*layout) ? host::MakeSystemdDaemons() : nullptr;
-  const absl::Status used =
-      host::UseDiskKey(*layout, *config, source, disk.disk, systemd ? *systemd : supervisor);
+  host::Supervisor supervisor(own->layout, {});
+  const auto systemd = host::UsesSystemd(own->layout) ? host::MakeSystemdDaemons() : nullptr;
+  const absl::Status used = host::UseDiskKey(
+      own->layout, own->config, source, embed::DiskAt(path).disk, systemd ? *systemd : supervisor);
   if (used.ok()) return "this host's node uses that key from now on; save it off this host\n";
   WarningsTo(world)(
       absl::StrCat(used.message(), "; then repeat this command, or the disk stays locked"));
@@ -81,16 +94,19 @@ std::string GiveKeyToNode(World& world, const std::string& path, const std::stri
 absl::StatusOr<Output> ReplaceDiskKey(Session& session, const Arguments& arguments) {
   const std::string path = arguments.Text("PATH"), source = arguments.Text("NEW_KEY");
   const bool is_recovery = arguments.Has("recovery");
+  const std::optional<HostOfDisk> own = is_recovery ? std::nullopt : FindHostOfDisk(path);
+  // First: a disk whose new key is not in the settings stays locked.
+  if (own) SP_RETURN_IF_ERROR(host::CheckHostWouldStart(own->layout, {}));
   SP_RETURN_IF_ERROR(AsKeyError(embed::ChangeDiskKey(
       path, DiskKeyOf(session, arguments), source,
       is_recovery ? chunkstore::KeySlot::kRecovery : chunkstore::KeySlot::kNode,
       session.world.entropy)));
-  return LocalOutput(
-      {{"ok", true}, {"path", path}},
-      absl::StrCat(
-          "OK\nthe ", is_recovery ? "recovery key" : "key", " of ", path, " is now that of ",
-          source, "\n",
-          is_recovery ? "" : GiveKeyToNode(session.world, path, embed::AbsoluteKeySource(source))));
+  return LocalOutput({{"ok", true}, {"path", path}},
+                     absl::StrCat("OK\nthe ", is_recovery ? "recovery key" : "key", " of ", path,
+                                  " is now that of ", source, "\n",
+                                  is_recovery ? ""
+                                              : GiveKeyToNode(session.world, own, path,
+                                                              embed::AbsoluteKeySource(source))));
 }
 
 absl::Status ChangeProtection(Session& session, const Arguments& arguments) {

@@ -37,17 +37,40 @@ absl::StatusOr<Output> IssueJoinToken(Session& session, const Arguments& argumen
   return output;
 }
 
+// Empty also if the cluster does not say: nothing may hold up a revocation.
+std::vector<std::string> VolumesOfRestrictedHost(Session& session, const std::string& name) {
+  constexpr int64_t kAskSeconds = 3;
+  HostListRequest host;
+  host.set_name(name);
+  const HostListAnswer hosts = session.admin.Call(host, kAskSeconds).value_or(HostListAnswer());
+  std::vector<std::string> volumes;
+  if (hosts.hosts().empty() || !hosts.hosts(0).host().has_restriction()) return volumes;
+  AttachListRequest request;
+  request.set_client(hosts.hosts(0).host().restriction().client());
+  const AttachListAnswer list =
+      session.admin.Call(request, kAskSeconds).value_or(AttachListAnswer());
+  for (const Attachment& one : list.attachments()) volumes.push_back(one.volume_name());
+  return volumes;
+}
+
 absl::StatusOr<Output> RevokeHost(Session& session, const Arguments& arguments) {
   HostRevokeRequest request;
   request.set_name(arguments.Text("NAME"));
   if (!Confirmed(session, "Host " + request.name() + " loses all its volumes at once.")) {
     return Declined();
   }
-  SP_ASSIGN_OR_RETURN(const HostRevokeAnswer answer, session.admin.Call(request));
-  Output output{
-      .data = {{"ok", true}, {"unconfirmedNodes", json::ArrayOf(answer.unconfirmed_nodes())}},
-      .generation = answer.generation(),
-      .text = "OK\n"};
+  const std::vector<std::string> volumes = VolumesOfRestrictedHost(session, request.name());
+  const std::string exposed =
+      volumes.empty() ? "" : "the host had access to these volumes: " + absl::StrJoin(volumes, " ");
+  const absl::StatusOr<HostRevokeAnswer> revoked = session.admin.Call(request);
+  // A revocation goes on after an error, so the next attempt may find no attachments.
+  if (!revoked.ok() && !exposed.empty()) WarningsTo(session.world)(exposed);
+  SP_ASSIGN_OR_RETURN(const HostRevokeAnswer answer, revoked);
+  Output output{.data = {{"ok", true},
+                         {"detached", volumes},
+                         {"unconfirmedNodes", json::ArrayOf(answer.unconfirmed_nodes())}},
+                .generation = answer.generation(),
+                .text = exposed.empty() ? "OK\n" : "OK\n" + exposed + "\n"};
   if (answer.unconfirmed_nodes().empty()) return output;
   absl::StrAppend(&output.text, "the host cannot write through the nodes that are down (",
                   absl::StrJoin(answer.unconfirmed_nodes(), ", "),
@@ -109,7 +132,8 @@ std::vector<Command> JoinTokenCommands() {
        .run = IssueJoinToken},
       {.pattern = "host NAME revoke",
        .summary = "End a restricted host's access, and detach its volumes by force",
-       .details = "Once it has returned, no write of that host succeeds. The host may be down. "
+       .details = "Names those volumes. Once it has returned, no write of that host succeeds. The "
+                  "host may be down. "
                   "No rotation is needed. Undo it with host NAME rekey.",
        .run = RevokeHost},
   };

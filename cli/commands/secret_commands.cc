@@ -17,6 +17,7 @@
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/env/posix/durable_file.h"
+#include "lib/host/start_check.h"
 
 namespace storpool::cli {
 namespace {
@@ -121,7 +122,8 @@ absl::StatusOr<Output> StartRotation(Session& session, const Arguments& argument
       .generation = answer.generation(),
       .text = absl::StrCat(
           path, " has the old and the new secret. Next:\n",
-          "1. Copy it to every host, and run there: storpoolctl secret apply FILE\n",
+          "1. Copy it to every host that is not restricted, and run there:\n",
+          "   storpoolctl secret apply FILE\n",
           "2. Give token users both CAs, from 'storpoolctl access authority', and NBD clients\n",
           "   new certificates, from 'storpoolctl access certificate'.\n",
           "3. storpoolctl secret rotate switch\n")};
@@ -166,6 +168,13 @@ absl::Status CheckNotAbandoned(Session& session, const embed::ClusterFile& file,
                    present.path, " is the wrong one, add \"force yes\" and restart the daemons"));
 }
 
+absl::Status MustNotHaveSecret(const std::string& path) {
+  return absl::InvalidArgumentError(absl::StrCat(
+      path, " is the file of a restricted host, which has nothing to apply and must not get the ",
+      "secret; delete any copy of the given file here, and if you distrust this host, rotate "
+      "again"));
+}
+
 absl::StatusOr<Output> ApplySecret(Session& session, const Arguments& arguments) {
   SP_ASSIGN_OR_RETURN(embed::ClusterFile file,
                       ReadGivenClusterFile(session.world, arguments.Text("FILE")));
@@ -178,19 +187,29 @@ absl::StatusOr<Output> ApplySecret(Session& session, const Arguments& arguments)
     paths = {std::filesystem::weakly_canonical(session.options.cluster, ignored)};
   }
   for (const std::string& path : paths) {
-    SP_ASSIGN_OR_RETURN(const embed::ClusterFile present, embed::LoadClusterFile(path));
+    SP_ASSIGN_OR_RETURN(const embed::ClusterFile present, embed::LoadClientFile(path));
     if (present.uuid != file.uuid) continue;
+    if (present.is_restricted()) return MustNotHaveSecret(path);
     if (KeysOf(present).back().number > KeysOf(file).back().number) {
       return absl::InvalidArgumentError(path + " has a newer secret than the given file");
     }
-    if (!arguments.Has("force")) SP_RETURN_IF_ERROR(CheckNotAbandoned(session, file, present));
+    file.path = path;
+    if (!arguments.Has("force")) {
+      SP_RETURN_IF_ERROR(CheckNotAbandoned(session, file, present));
+      SP_RETURN_IF_ERROR(host::CheckUsersOfFileWouldStart(file, /*starts_daemons=*/false));
+    }
     replaced.push_back(path);
   }
-  for (const std::string& path : replaced) SP_RETURN_IF_ERROR(ReplaceClusterFile(path, file));
   if (replaced.empty()) {
     return absl::InvalidArgumentError(absl::StrCat("this host's settings name no file of cluster ",
                                                    file.name, "; name one with --cluster=FILE"));
   }
+  if (session.options.dry_run) {
+    return LocalOutput({{"ok", true}, {"dryRun", true}, {"replaced", replaced}},
+                       absl::StrCat("All checks passed, and nothing was changed. It would replace ",
+                                    absl::StrJoin(replaced, ", "), "\n"));
+  }
+  for (const std::string& path : replaced) SP_RETURN_IF_ERROR(ReplaceClusterFile(path, file));
   return LocalOutput({{"ok", true}, {"replaced", replaced}},
                      absl::StrCat("OK\nreplaced ", absl::StrJoin(replaced, ", "), "\n"));
 }
@@ -261,8 +280,10 @@ std::vector<Command> SecretCommands() {
        .parameters = {{.word = "force",
                        .value = "yes",
                        .kind = Kind::kChoice,
-                       .help = "Also if the file looks like that of an abandoned rotation.",
+                       .help = "Also if the file looks like that of an abandoned rotation, or a "
+                               "daemon that uses it would not start.",
                        .choices = {"yes"}}},
+       .may_dry_run = true,
        .details = "Works offline; - reads FILE from standard input. It replaces the file of "
                   "--cluster, or else all that the settings name. Daemons follow within seconds.",
        .run = ApplySecret},

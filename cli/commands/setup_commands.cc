@@ -142,7 +142,7 @@ void DescribeRestrictedHost(const std::string& name, const embed::ClusterFile& f
   output.text = absl::StrCat("Host ", name, " is a restricted host of cluster ", file.name,
                              ", with client ", file.host.client, ".\n");
   output.text += had_secret ? "Delete any other copy of the cluster file here. Once all hosts are "
-                              "converted, rotate the secret: see 'storpoolctl secret help'.\n"
+                              "converted, rotate the secret: see 'storpoolctl help secret'.\n"
                             : "Attach volumes to it from a full member, or with a token.\n";
 }
 

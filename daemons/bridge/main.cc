@@ -8,10 +8,12 @@
 #include "lib/backup/posix/offline.h"
 #include "lib/base/check.h"
 #include "lib/embed/bridge/bridge_server.h"
+#include "lib/embed/option_checks.h"
 #include "lib/env/posix/file_log.h"
 #include "lib/server/config/address_book.h"
 #include "lib/server/listeners/encryption.h"
 #include "lib/server/process/program.h"
+#include "lib/server/process/settings_check.h"
 
 ABSL_FLAG(std::string, locations, "/etc/storpool/locations",
           "directory with a file NAME.conf for each location: its URL, credentials and key file");
@@ -57,14 +59,20 @@ int main(int argc, char** argv) {
     return storpool::backup::RunOffline({argv + 1, argv + argc}, std::cout, std::cerr);
   }
   storpool::server::Ending ending;
-  storpool::server::ParseFlags(kProgram, absl::StrCat(kUsage, storpool::backup::kOfflineUsage),
-                               argc, argv);
+  const bool only_checks = storpool::server::TakeCheckFlag(argc, argv);
+  storpool::server::ParseFlags(
+      kProgram,
+      absl::StrCat(kUsage, storpool::backup::kOfflineUsage, storpool::server::kCheckUsage), argc,
+      argv);
   const auto level = storpool::server::ParseLogLevel(absl::GetFlag(FLAGS_log_level));
   if (!level.ok()) return StartFailed(kProgram, level.status());
   const auto log = storpool::env::FileLog::ToStderr(*level);
   auto options = Options();
   if (!options.ok()) return StartFailed(kProgram, options.status());
   options->log = log.get();
+  if (only_checks) {
+    return storpool::server::EndCheck(kProgram, storpool::embed::CheckOptions(*options));
+  }
   options->on_stop = storpool::server::Ending::Stop;
   options->on_refused = [&](std::string_view reason) {
     ending.Fail(absl::StrCat(kProgram, ": metadata refuses this bridge: ", std::string(reason)));

@@ -1,12 +1,14 @@
 // storpool_client: attaches volumes on this machine, as block devices and over NBD.
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/flags/flag.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/embed/client_server.h"
 #include "lib/embed/local/local_listener.h"
+#include "lib/embed/option_checks.h"
 #include "lib/env/posix/file_log.h"
 #include "lib/server/config/address_book.h"
 #include "lib/server/listeners/encryption.h"
@@ -14,6 +16,7 @@
 #include "lib/server/process/polling_setting.h"
 #include "lib/server/process/program.h"
 #include "lib/server/process/reactor_count.h"
+#include "lib/server/process/settings_check.h"
 
 ABSL_FLAG(
     std::string, id, "",
@@ -112,6 +115,16 @@ absl::StatusOr<storpool::embed::ClientServerOptions> Options() {
   return options;
 }
 
+int Check(const storpool::embed::ClientServerOptions& options) {
+  const std::string metrics = absl::GetFlag(FLAGS_metrics);
+  absl::Status loaded = storpool::embed::CheckOptions(options);
+  loaded.Update(storpool::server::CheckMetrics(metrics, options.cluster.is_restricted()));
+  std::vector<storpool::server::ListenAddress> addresses = {
+      {"nbd", options.nbd}, {"metrics", storpool::server::MetricsAddress(metrics)}};
+  for (const std::string& address : options.iscsi) addresses.push_back({"iscsi", address});
+  return storpool::server::EndCheck(kProgram, loaded, addresses);
+}
+
 // 'storpoolctl cluster join' has converted or rekeyed this host.
 bool HasNewToken(const storpool::embed::ClusterFile& loaded) {
   const auto now = storpool::embed::LoadClientFile(loaded.path);
@@ -145,13 +158,16 @@ std::optional<int> Serve(storpool::server::Ending& ending,
 
 int main(int argc, char** argv) {
   storpool::server::Ending ending;
-  storpool::server::ParseFlags(kProgram, kUsage, argc, argv);
+  const bool only_checks = storpool::server::TakeCheckFlag(argc, argv);
+  storpool::server::ParseFlags(kProgram, absl::StrCat(kUsage, storpool::server::kCheckUsage), argc,
+                               argv);
   const auto level = storpool::server::ParseLogLevel(absl::GetFlag(FLAGS_log_level));
   if (!level.ok()) return StartFailed(kProgram, level.status());
   const auto log = storpool::env::FileLog::ToStderr(*level);
   auto options = Options();
   if (!options.ok()) return StartFailed(kProgram, options.status());
   options->log = log.get();
+  if (only_checks) return Check(*options);
   options->on_stop = storpool::server::Ending::Stop;
   options->on_refused = [&](std::string_view reason) {
     ending.Fail(absl::StrCat(kProgram, ": metadata refuses client ", options->id.value(), ": ",

@@ -7,11 +7,15 @@
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/embed/metadata_server.h"
+#include "lib/embed/option_checks.h"
 #include "lib/env/address/rights.h"
 #include "lib/env/posix/file_log.h"
+#include "lib/env/posix/host.h"
 #include "lib/server/config/address_book.h"
+#include "lib/server/listeners/metrics_listener.h"
 #include "lib/server/membership/standby.h"
 #include "lib/server/process/program.h"
+#include "lib/server/process/settings_check.h"
 
 ABSL_FLAG(std::string, folder, "", "metadata directory, created by 'storpoolctl metadata init'");
 ABSL_FLAG(std::string, listen, std::string(storpool::server::kMetadataAddress),
@@ -60,11 +64,14 @@ constexpr char kUsage[] =
 namespace embed = storpool::embed;
 namespace server = storpool::server;
 
+std::string HttpAddressOf(const std::string& flag) {
+  return flag.empty() ? kHttpAddress : flag == "none" ? "" : flag;
+}
+
 absl::StatusOr<std::unique_ptr<embed::MetadataServer>> StartServer(
     embed::MetadataServerOptions options) {
   const bool http_by_default = options.http.empty();
-  if (http_by_default) options.http = kHttpAddress;
-  if (options.http == "none") options.http.clear();
+  options.http = HttpAddressOf(options.http);
   auto metadata = embed::MetadataServer::Start(options);
   if (absl::IsPermissionDenied(metadata.status()) && http_by_default) {
     options.http = kHttpAddressUnprivileged;
@@ -77,20 +84,39 @@ absl::StatusOr<std::unique_ptr<embed::MetadataServer>> StartServer(
   return metadata;
 }
 
-// Returns when the daemon is to end.
-absl::Status RunAsStandby(const embed::MetadataServerOptions& options) {
+absl::StatusOr<server::StandbyOptions> StandbyOptionsOf(
+    const embed::MetadataServerOptions& options) {
   SP_ASSIGN_OR_RETURN(const auto cluster, embed::LoadClusterFile(absl::GetFlag(FLAGS_standby)));
   SP_RETURN_IF_ERROR(
       server::CheckGiven(absl::GetFlag(FLAGS_metadata), kProgram, "--metadata=HOST:PORT"));
-  const server::StandbyOptions standby = {options.folder,
-                                          options.listen,
-                                          options.host,
-                                          cluster,
-                                          server::SplitAddresses(absl::GetFlag(FLAGS_metadata)),
-                                          absl::GetFlag(FLAGS_state_folder),
-                                          options.log,
-                                          server::Ending::Pause};
+  return server::StandbyOptions{options.folder,
+                                options.listen,
+                                options.host,
+                                cluster,
+                                server::SplitAddresses(absl::GetFlag(FLAGS_metadata)),
+                                absl::GetFlag(FLAGS_state_folder),
+                                options.log,
+                                server::Ending::Pause};
+}
+
+// Returns when the daemon is to end.
+absl::Status RunAsStandby(const embed::MetadataServerOptions& options) {
+  SP_ASSIGN_OR_RETURN(const server::StandbyOptions standby, StandbyOptionsOf(options));
   return server::RunMetadataWhenNeeded(standby, [&options] { return StartServer(options); });
+}
+
+int Check(embed::MetadataServerOptions options) {
+  options.http = HttpAddressOf(options.http);
+  absl::Status loaded = embed::CheckOptions(options);
+  if (!absl::GetFlag(FLAGS_standby).empty()) loaded.Update(StandbyOptionsOf(options).status());
+  // gRPC also takes names, and the floating address is here only while this daemon leads.
+  const bool is_named = !storpool::env::IsIpAddress(storpool::env::HostOf(options.listen));
+  const bool floats =
+      options.floating_address.starts_with(storpool::env::HostOf(options.http) + "/");
+  return server::EndCheck(kProgram, loaded,
+                          {{"listen", is_named ? "" : options.listen},
+                           {"http", floats ? "" : options.http},
+                           {"metrics", server::MetricsAddress(options.metrics)}});
 }
 
 }  // namespace
@@ -98,7 +124,9 @@ absl::Status RunAsStandby(const embed::MetadataServerOptions& options) {
 int main(int argc, char** argv) {
   using storpool::server::StartFailed;
   storpool::server::Ending ending;
-  storpool::server::ParseFlags(kProgram, kUsage, argc, argv);
+  const bool only_checks = storpool::server::TakeCheckFlag(argc, argv);
+  storpool::server::ParseFlags(kProgram, absl::StrCat(kUsage, storpool::server::kCheckUsage), argc,
+                               argv);
   storpool::env::LimitAddressRights(!absl::GetFlag(FLAGS_floating_address).empty());
   const auto level = storpool::server::ParseLogLevel(absl::GetFlag(FLAGS_log_level));
   if (!level.ok()) return StartFailed(kProgram, level.status());
@@ -126,6 +154,7 @@ int main(int argc, char** argv) {
       .on_stop = storpool::server::Ending::Stop,
       .state_folder = storpool::server::StateFolder(absl::GetFlag(FLAGS_state_folder)),
   };
+  if (only_checks) return Check(options);
   if (!absl::GetFlag(FLAGS_standby).empty()) {
     const absl::Status ran = RunAsStandby(options);
     return ran.ok() ? ending.exit_code() : StartFailed(kProgram, ran);

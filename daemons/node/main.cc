@@ -6,6 +6,7 @@
 #include "lib/base/check.h"
 #include "lib/base/size.h"
 #include "lib/embed/node_server.h"
+#include "lib/embed/option_checks.h"
 #include "lib/env/posix/file_log.h"
 #include "lib/server/config/address_book.h"
 #include "lib/server/config/flag_settings.h"
@@ -14,6 +15,7 @@
 #include "lib/server/process/polling_setting.h"
 #include "lib/server/process/program.h"
 #include "lib/server/process/reactor_count.h"
+#include "lib/server/process/settings_check.h"
 
 ABSL_FLAG(std::string, id, "", "id of this node, 0..63");
 ABSL_FLAG(std::string, name, "", "display name of this node");
@@ -130,7 +132,9 @@ absl::StatusOr<storpool::embed::NodeServerOptions> Options() {
 
 int main(int argc, char** argv) {
   storpool::server::Ending ending;
-  storpool::server::ParseFlags(kProgram, kUsage, argc, argv);
+  const bool only_checks = storpool::server::TakeCheckFlag(argc, argv);
+  storpool::server::ParseFlags(kProgram, absl::StrCat(kUsage, storpool::server::kCheckUsage), argc,
+                               argv);
   const auto level = storpool::server::ParseLogLevel(absl::GetFlag(FLAGS_log_level));
   if (!level.ok()) return StartFailed(kProgram, level.status());
   const auto log = storpool::env::FileLog::ToStderr(*level);
@@ -138,6 +142,12 @@ int main(int argc, char** argv) {
   if (!options.ok()) return StartFailed(kProgram, options.status());
   if (!options->disk_key.empty()) storpool::server::ForbidCoreDumps();
   options->log = log.get();
+  if (only_checks) {
+    return storpool::server::EndCheck(
+        kProgram, storpool::embed::CheckOptions(*options),
+        {{"listen", options->listen},
+         {"metrics", storpool::server::MetricsAddress(absl::GetFlag(FLAGS_metrics))}});
+  }
   options->on_stop = storpool::server::Ending::Stop;
   options->on_refused = [&](std::string_view reason) {
     ending.Fail(absl::StrCat(kProgram, ": metadata refuses node ", options->id.value(), ": ",

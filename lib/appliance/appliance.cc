@@ -72,16 +72,20 @@ embed::ClientServerOptions Appliance::ClientOptions() const {
   return client;
 }
 
-// Runs even without an address: snapshots of volumes that were exported earlier need their client.
-absl::Status Appliance::StartExporter(embed::ClientServerOptions client) {
-  admin_ = server::ConnectAsMember(cluster_, access_.metadata, access_.state_folder);
-  client.id = access_.export_client;
+embed::ClientServerOptions Appliance::WithFrontEnds(embed::ClientServerOptions client) const {
   client.nbd = options_.nbd;
   client.nbd_tls = options_.nbd_tls;
   if (!options_.iscsi.empty()) client.iscsi = {options_.iscsi};
   client.iscsi_chap = options_.iscsi_chap;
   client.vhost = options_.vhost;
-  SP_ASSIGN_OR_RETURN(exporter_, embed::ClientServer::Start(client));
+  return client;
+}
+
+// Runs even without an address: snapshots of volumes that were exported earlier need their client.
+absl::Status Appliance::StartExporter(embed::ClientServerOptions client) {
+  admin_ = server::ConnectAsMember(cluster_, access_.metadata, access_.state_folder);
+  client.id = access_.export_client;
+  SP_ASSIGN_OR_RETURN(exporter_, embed::ClientServer::Start(WithFrontEnds(client)));
   return absl::OkStatus();
 }
 

@@ -76,6 +76,7 @@ class Appliance {
   embed::MetadataServerOptions MetadataOptions();
   embed::NodeServerOptions NodeOptions() const;
   embed::ClientServerOptions ClientOptions() const;
+  embed::ClientServerOptions WithFrontEnds(embed::ClientServerOptions client) const;
 
   // The steps of a start, in this order, once `cluster_` and `access_` are set.
   absl::Status StartExporter(embed::ClientServerOptions client);

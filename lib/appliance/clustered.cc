@@ -13,6 +13,7 @@
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/embed/disks/disk_key.h"
+#include "lib/embed/option_checks.h"
 #include "lib/host/activation.h"
 #include "lib/host/disks.h"
 #include "lib/metadata/state/cluster/enrollment.h"
@@ -72,6 +73,13 @@ class Clustered final : public Appliance, private host::HostDaemons {
   bool Owns(const Disk& disk) const override { return disk.node() == config_.id; }
 
  private:
+  // Its servers take the appliance's options, not the settings. Only the front ends can be wrong.
+  absl::Status CheckWouldStart(const host::HostLayout&, const host::HostChange& change) override {
+    embed::ClientServerOptions client = WithFrontEnds(ClientOptions());
+    client.cluster = change.file.value_or(cluster_);
+    return embed::CheckOptions(client);
+  }
+
   absl::Status Check() override { return AwaitFailure(std::chrono::steady_clock::now()); }
 
   template <class Options>
@@ -151,7 +159,7 @@ class Clustered final : public Appliance, private host::HostDaemons {
     }
     if (options_.disk_key != config_.disk_key)
       changes["STORPOOL_NODE_DISK_KEY"] = options_.disk_key;
-    return changes.empty() ? absl::OkStatus() : host::ChangeHostSettings(layout_, changes);
+    return changes.empty() ? absl::OkStatus() : host::WriteHostSettings(layout_, changes);
   }
 
   absl::Status RunMetadata(embed::MetadataServerOptions options) {

@@ -37,17 +37,19 @@ IscsiExports::IscsiExports(const ClientServerOptions& options, env::PosixReactor
                    reactor.pool(), network, addresses_, entropy_, *options.log, refusals_,
                    std::move(send), std::move(accounts)}) {}
 
+absl::StatusOr<std::vector<iscsi::Account>> IscsiExports::LoadAccounts(const std::string& path) {
+  auto read = ReadAccounts(path);
+  if (read.ok()) return read;
+  return absl::InvalidArgumentError(
+      absl::StrCat("CHAP accounts ", path, ": ", read.status().message()));
+}
+
 absl::StatusOr<std::unique_ptr<IscsiExports>> IscsiExports::Start(
     const ClientServerOptions& options, env::PosixReactor& reactor, env::Network& network,
     controller::Send send) {
   controller::AttachedTargets::ReadAccounts accounts;
   if (!options.iscsi_chap.empty()) {
-    accounts = [path = options.iscsi_chap]() -> absl::StatusOr<std::vector<iscsi::Account>> {
-      auto read = ReadAccounts(path);
-      if (read.ok()) return read;
-      return absl::InvalidArgumentError(
-          absl::StrCat("CHAP accounts ", path, ": ", read.status().message()));
-    };
+    accounts = [path = options.iscsi_chap] { return LoadAccounts(path); };
     SP_RETURN_IF_ERROR(accounts().status());
   }
   std::unique_ptr<IscsiExports> made(

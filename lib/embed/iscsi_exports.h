@@ -21,6 +21,9 @@ class IscsiExports {
                                                              env::Network& network,
                                                              controller::Send send);
 
+  // Of options.iscsi_chap.
+  static absl::StatusOr<std::vector<iscsi::Account>> LoadAccounts(const std::string& path);
+
   controller::Controller& controller() { return controller_; }
 
  private:

@@ -30,7 +30,45 @@ absl::Status ReadAuditPage(const server::AuditFile& file, const AuditListRequest
   return absl::OkStatus();
 }
 
+absl::StatusOr<std::shared_ptr<env::ServerCertificate>> CertificateFor(
+    const MetadataServerOptions& options, const std::optional<env::InterfaceAddress>& floating,
+    std::shared_ptr<const Keyring> keyring, const std::string& cluster_name) {
+  std::vector<std::string> hosts = options.names;
+  if (floating.has_value()) hosts.push_back(env::HostOf(floating->WithPort("")));
+  for (const std::string& address : {options.listen, options.http}) {
+    const std::string host = env::HostOf(address);
+    if (env::IsHost(host) && (hosts.empty() || hosts.back() != host)) hosts.push_back(host);
+  }
+  return env::ServerCertificate::Make({.keyring = std::move(keyring),
+                                       .name = "metadata of " + cluster_name,
+                                       .hosts = std::move(hosts),
+                                       .certificate_path = options.certificate,
+                                       .key_path = options.key,
+                                       .host_for_members = rpc::kHostForMembers,
+                                       .log = options.log});
+}
+
+http::ServerOptions TlsOfJsonApi(const MetadataServerOptions& options,
+                                 std::shared_ptr<env::ServerCertificate> of_grpc) {
+  http::ServerOptions tls;
+  if (options.http_certificate == "cluster" && options.http_key.empty()) {
+    tls.certificate = std::move(of_grpc);
+  } else {
+    tls.certificate_file = options.http_certificate;
+    tls.key_file = options.http_key;
+  }
+  return tls;
+}
+
 }  // namespace
+
+absl::Status MetadataListeners::CheckTls(const MetadataServerOptions& options,
+                                         const std::optional<env::InterfaceAddress>& floating) {
+  const auto certificate =
+      CertificateFor(options, floating, std::make_shared<FixedKeyring>(Digest()), "any cluster");
+  if (!certificate.ok() || options.http.empty()) return certificate.status();
+  return http::Server::CheckTls(TlsOfJsonApi(options, *certificate));
+}
 
 MetadataListeners::MetadataListeners(const MetadataServerOptions& options, const MetadataKeys& keys,
                                      server::ReactorThread& thread, server::Daemon& daemon)
@@ -59,19 +97,7 @@ MetadataListeners::MetadataListeners(const MetadataServerOptions& options, const
 
 absl::Status MetadataListeners::MakeCertificate(
     const std::optional<env::InterfaceAddress>& floating) {
-  std::vector<std::string> hosts = options_.names;
-  if (floating.has_value()) hosts.push_back(env::HostOf(floating->WithPort("")));
-  for (const std::string& address : {options_.listen, options_.http}) {
-    const std::string host = env::HostOf(address);
-    if (env::IsHost(host) && (hosts.empty() || hosts.back() != host)) hosts.push_back(host);
-  }
-  auto made = env::ServerCertificate::Make({.keyring = keys_.keyring(),
-                                            .name = "metadata of " + keys_.name(),
-                                            .hosts = std::move(hosts),
-                                            .certificate_path = options_.certificate,
-                                            .key_path = options_.key,
-                                            .host_for_members = rpc::kHostForMembers,
-                                            .log = options_.log});
+  auto made = CertificateFor(options_, floating, keys_.keyring(), keys_.name());
   if (made.ok()) certificate_ = *made;
   return made.status();
 }
@@ -158,15 +184,9 @@ absl::Status MetadataListeners::OpenHttp(const std::optional<env::InterfaceAddre
       thread_.reactor(), guarded_,
       http::JsonApi::Identity{*std::move(token), keys_.name(),
                               std::bind_front(&MetadataKeys::IsSealed, &keys_)});
-  http::ServerOptions options;
+  http::ServerOptions options = TlsOfJsonApi(options_, certificate_);
   options.listen = options_.http;
   options.listen_ahead = floating.has_value() && server::IsAt(options_.http, *floating);
-  if (options_.http_certificate == "cluster" && options_.http_key.empty()) {
-    options.certificate = certificate_;
-  } else {
-    options.certificate_file = options_.http_certificate;
-    options.key_file = options_.http_key;
-  }
   options.admit = [this](const http::Head& head) {
     std::optional<http::Response> refusal = json_api_->Admit(head);
     if (refusal.has_value() && refusal->status == 401) {

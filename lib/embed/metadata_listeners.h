@@ -26,6 +26,10 @@ namespace storpool::embed {
 
 class MetadataListeners {
  public:
+  // What MakeCertificate and Open would say of the names, certificates and keys.
+  static absl::Status CheckTls(const MetadataServerOptions& options,
+                               const std::optional<env::InterfaceAddress>& floating);
+
   // On the daemon's `thread`. The daemon ends after Shut, and before this; the others outlive it.
   MetadataListeners(const MetadataServerOptions& options, const MetadataKeys& keys,
                     server::ReactorThread& thread, server::Daemon& daemon);

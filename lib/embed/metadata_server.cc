@@ -5,8 +5,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/unanswered.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/embed/metadata_listeners.h"
 #include "lib/embed/metadata_store.h"
+#include "lib/embed/option_checks.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/env/tls/identity.h"
 #include "lib/remedy/remedy.h"
@@ -28,7 +30,21 @@ constexpr Duration kTickEvery = Duration::Seconds(1);
 // etcd must keep its quorum until the other daemons have read the order to stop, too.
 constexpr int kTicksBeforeStop = 3;
 
+absl::StatusOr<std::optional<env::InterfaceAddress>> FloatingAddressOf(
+    const MetadataServerOptions& options) {
+  if (options.floating_address.empty()) return std::nullopt;
+  SP_ASSIGN_OR_RETURN(const env::InterfaceAddress address,
+                      env::InterfaceAddress::Parse(options.floating_address));
+  return address;
+}
+
 }  // namespace
+
+absl::Status CheckOptions(const MetadataServerOptions& options) {
+  SP_ASSIGN_OR_RETURN(const auto floating, FloatingAddressOf(options));
+  SP_RETURN_IF_ERROR(server::NameOfHost(options.host).status());
+  return MetadataListeners::CheckTls(options, floating);
+}
 
 class MetadataServer::Impl {
  public:
@@ -40,11 +56,7 @@ class MetadataServer::Impl {
   }
 
   absl::Status Start() {
-    if (!options_.floating_address.empty()) {
-      auto address = env::InterfaceAddress::Parse(options_.floating_address);
-      if (!address.ok()) return address.status();
-      floating_address_ = *std::move(address);
-    }
+    SP_ASSIGN_OR_RETURN(floating_address_, FloatingAddressOf(options_));
     // All parts are made in one turn of the reactor, so no timer or callback meets a missing one.
     absl::Status made;
     thread_.Run([&] {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/reactor_address.h"
 #include "lib/base/size.h"
@@ -17,6 +18,7 @@
 #include "lib/embed/drive_assignment.h"
 #include "lib/embed/level_probe.h"
 #include "lib/embed/node_drives.h"
+#include "lib/embed/option_checks.h"
 #include "lib/env/posix/posix_clock.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/env/posix/shared_port.h"
@@ -290,7 +292,7 @@ static absl::Status CheckEachIsNamedOnce(const std::vector<std::string>& disks) 
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::unique_ptr<NodeServer>> NodeServer::Start(const NodeServerOptions& options) {
+absl::Status CheckOptions(const NodeServerOptions& options) {
   SP_RETURN_IF_ERROR(CheckListen(options.listen));
   SP_RETURN_IF_ERROR(CheckEachIsNamedOnce(options.disks));
   SP_RETURN_IF_ERROR(CheckDiskMemory(options.disk_memory_bytes));
@@ -301,6 +303,20 @@ absl::StatusOr<std::unique_ptr<NodeServer>> NodeServer::Start(const NodeServerOp
         absl::StrCat("a node has at most ", kNodeReactorsMax,
                      " reactors, and only one if it listens at a Unix socket: lower --reactors"));
   }
+  SP_RETURN_IF_ERROR(server::ParsePolling(options.poll).status());
+  SP_ASSIGN_OR_RETURN(const server::Encryption encryption,
+                      server::ParseEncryption(options.encryption));
+  ClusterFile unfollowed = options.cluster;
+  unfollowed.path.clear();
+  SP_RETURN_IF_ERROR(
+      server::MemberKey(unfollowed, std::string(), encryption, options.authority).status());
+  SP_RETURN_IF_ERROR(env::ParseIoWish(options.io).status());
+  return server::NameOfHost(options.host).status();
+}
+
+absl::StatusOr<std::unique_ptr<NodeServer>> NodeServer::Start(const NodeServerOptions& options) {
+  SP_RETURN_IF_ERROR(CheckOptions(options));
+  const bool is_unix = options.listen.starts_with("unix:");
   DriveAssignment assignment(is_unix ? 1 : options.reactors, server::AllowedCores(),
                              server::FindCacheMemory().limit_bytes);
   SP_RETURN_IF_ERROR(server::CheckHeadroom(assignment.reactors()));

@@ -31,7 +31,43 @@ std::set<std::string> PendingMachines(const SecurityStatusAnswer& status) {
   return machines;
 }
 
-void AddRotationFinding(const SecurityStatusAnswer& status, Findings& findings) {
+bool IsRestricted(const metadata::State& state, const std::string& name) {
+  const Host* host = metadata::FindHost(state, name);
+  return host != nullptr && host->has_restriction();
+}
+
+// A restricted host must never get the new cluster file. Metadata sends it what it needs.
+void AdviseOnAddPhase(const metadata::State& state, SecurityStatusAnswer status,
+                      FindingDraft& draft) {
+  Steps steps;
+  std::vector<SecurityStatusAnswer::Pending> members;
+  std::set<std::string> restricted_down;
+  for (const SecurityStatusAnswer::Pending& one : status.pending()) {
+    if (!IsRestricted(state, one.host())) {
+      members.push_back(one);
+    } else if (!one.up()) {
+      restricted_down.insert("host " + one.host());
+    }
+  }
+  status.mutable_pending()->Assign(members.begin(), members.end());
+  for (const std::string& machine : PendingMachines(status))
+    steps.push_back(remedy::Step("storpoolctl secret apply FILE").At(machine));
+  if (!steps.empty()) {
+    draft.Remedy("apply the new cluster file on these hosts", steps);
+  } else if (restricted_down.empty()) {
+    draft.Remedy("wait: restricted hosts follow by themselves",
+                 {Do::WAIT, "storpoolctl secret rotate status --watch"});
+  } else {
+    for (const std::string& machine : restricted_down)
+      steps.push_back(remedy::Step(Do::RESTART, {remedy::kClient}).At(machine));
+    draft.Remedy("start the clients of these restricted hosts, which need no file", steps)
+        .Remedy("or go on without them; each then needs a rekey",
+                {"storpoolctl secret rotate switch force yes"});
+  }
+}
+
+void AddRotationFinding(const metadata::State& state, const SecurityStatusAnswer& status,
+                        Findings& findings) {
   const SecretRotation::Phase phase = status.rotation().phase();
   const bool is_complete = status.pending().empty();
   if (phase == SecretRotation::NONE || (phase == SecretRotation::RETIRE && is_complete)) return;
@@ -45,10 +81,7 @@ void AddRotationFinding(const SecurityStatusAnswer& status, Findings& findings) 
   if (is_complete) {
     draft.Remedy("begin the next phase", {{"storpoolctl secret rotate $0", next}});
   } else if (phase == SecretRotation::ADD) {
-    Steps steps;
-    for (const std::string& machine : PendingMachines(status))
-      steps.push_back(remedy::Step("storpoolctl secret apply FILE").At(machine));
-    draft.Remedy("apply the new cluster file on these hosts", steps);
+    AdviseOnAddPhase(state, status, draft);
   } else {
     draft.Remedy("wait, and start the daemons that are down",
                  {Do::WAIT, "storpoolctl secret rotate status --watch"});
@@ -59,7 +92,7 @@ void AddLeftBehindHosts(const metadata::State& state, const SecurityStatusAnswer
                         Findings& findings) {
   std::set<std::string> subjects;
   for (const SecurityStatusAnswer::Pending& one : status.left_behind()) {
-    if (const Host* host = metadata::FindHost(state, one.host()); host && host->has_restriction()) {
+    if (IsRestricted(state, one.host())) {
       findings
           .Add(Finding::WARNING, "secret-missed", "host " + one.host(),
                absl::StrCat("restricted host ", one.host(), " has missed the rotation to secret ",
@@ -171,7 +204,9 @@ SecurityStatusAnswer SecurityStatusOf(const HostsView& view) {
   if (status.rotation().phase() == SecretRotation::NONE) return status;
   for (const auto& [id, client] : state.clients()) {
     const metadata::PeerFacts facts = live.client(client.id());
-    if (client.lease() != 0 && !facts.up) continue;
+    // Neither can return with what it has now.
+    const bool is_revoked = !metadata::CheckNotRevoked(state, client.id()).ok();
+    if (!facts.up && (client.lease() != 0 || is_revoked)) continue;
     look_at(Subject("client", id), client.host().empty() ? facts.host : client.host(), facts);
   }
   return status;
@@ -196,7 +231,7 @@ Findings OfSecurity(const HostsView& view, StatusAnswer& answer) {
   answer.set_encrypts(status.encrypts());
   answer.set_unencrypted_connections(status.unencrypted_connections());
   Findings findings;
-  AddRotationFinding(status, findings);
+  AddRotationFinding(view.leader.state(), status, findings);
   AddLeftBehindHosts(view.leader.state(), status, findings);
   AddRestrictedHostFindings(view.leader, status.encrypts(), findings);
   if (status.encrypts() && status.wire() != WIRE_ENCRYPTION_REQUIRED) {

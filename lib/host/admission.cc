@@ -14,6 +14,7 @@
 #include "lib/host/issuer.h"
 #include "lib/host/layout.h"
 #include "lib/host/setup.h"
+#include "lib/host/start_check.h"
 #include "lib/metadata/state/errors.h"
 
 namespace storpool::host {
@@ -105,6 +106,7 @@ absl::StatusOr<Admission> Admission::Plan(const JoinToken& token, const std::str
   plan.file.host.client = answer.client();
   plan.name = answer.name();
   SP_RETURN_IF_ERROR(CheckMayReplace(path, answer.client_is_up(), plan));
+  SP_RETURN_IF_ERROR(CheckUsersOfFileWouldStart(plan.file, /*starts_daemons=*/true));
   for (const std::string& address : token.addresses()) {
     if (std::ranges::count(plan.metadata, address) == 0) plan.metadata.push_back(address);
   }

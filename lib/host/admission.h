@@ -19,7 +19,8 @@
 namespace storpool::host {
 
 struct Admission {
-  // Changes nothing. `wish`: the name, rack and site of a new host.
+  // Changes nothing. `wish`: the name, rack and site of a new host. Refuses the file of another
+  // host, and one with which a daemon that uses it would not start.
   static absl::StatusOr<Admission> Plan(const JoinToken& token, const std::string& path,
                                         const RestrictedJoinRequest& wish);
   // Whether the file came of this token. It may have expired since.

@@ -12,6 +12,7 @@
 
 #include "absl/status/status.h"
 #include "lib/host/layout.h"
+#include "lib/host/start_check.h"
 
 namespace storpool::host {
 
@@ -20,6 +21,10 @@ class HostDaemons {
   virtual ~HostDaemons() = default;
   // Before anything is changed: whether the programs are there.
   virtual absl::Status CheckInstalled() { return absl::OkStatus(); }
+  // Likewise: whether they would start afterwards.
+  virtual absl::Status CheckWouldStart(const HostLayout& layout, const HostChange& change) {
+    return CheckHostWouldStart(layout, change);
+  }
   // Runs storpoolctl with these words, as the user and under the restrictions of the node, and
   // returns what it printed. None: that cannot be done here, or the node runs as the caller.
   virtual std::optional<std::string> RunAsNode(const std::vector<std::string>& /*words*/) {
@@ -36,6 +41,9 @@ bool UsesSystemd(const HostLayout& layout);
 std::unique_ptr<HostDaemons> MakeSystemdDaemons();
 absl::Status StopSystemdDaemons();
 absl::Status DisableSystemdDaemons();
+
+// This process's, without settings: as under systemd, the daemons take those from the files alone.
+std::vector<std::string> DaemonEnvironment();
 
 // Beside this program, or else in PATH.
 absl::StatusOr<std::string> FindOwnProgram(const std::string& program);

@@ -18,6 +18,7 @@
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/env/posix/durable_file.h"
+#include "lib/host/start_check.h"
 #include "lib/server/config/settings.h"
 #include "lib/server/membership/standby.h"
 #include "lib/server/process/program.h"
@@ -164,7 +165,17 @@ absl::Status CheckNotOverridden(const HostLayout& layout, const server::Settings
   return absl::OkStatus();
 }
 
+absl::Status CheckHostSettings(const HostLayout& layout, const server::Settings& changes) {
+  SP_RETURN_IF_ERROR(CheckNotOverridden(layout, changes));
+  return CheckHostWouldStart(layout, {changes});
+}
+
 absl::Status ChangeHostSettings(const HostLayout& layout, const server::Settings& changes) {
+  SP_RETURN_IF_ERROR(CheckHostSettings(layout, changes));
+  return WriteHostSettings(layout, changes);
+}
+
+absl::Status WriteHostSettings(const HostLayout& layout, const server::Settings& changes) {
   SP_RETURN_IF_ERROR(CheckNotOverridden(layout, changes));
   std::ifstream file(layout.own_settings);
   if (!file) return absl::ErrnoToStatus(errno, "cannot read " + layout.own_settings);

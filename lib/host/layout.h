@@ -73,8 +73,13 @@ absl::StatusOr<HostConfig> LoadHostConfig(const HostLayout& layout);
 
 // Fails if a file that is read after `own_settings` gives one of these another value.
 absl::Status CheckNotOverridden(const HostLayout& layout, const server::Settings& settings);
-// Sets these in `own_settings`, atomically, and keeps its other lines.
+// Fails if the changes would be overridden, or a daemon would not start with them (start_check.h).
+// For a command's plan, if it changes something else before the settings.
+absl::Status CheckHostSettings(const HostLayout& layout, const server::Settings& changes);
+// Checks likewise, then sets these in `own_settings`, atomically, and keeps its other lines.
 absl::Status ChangeHostSettings(const HostLayout& layout, const server::Settings& changes);
+// The same without asking the daemons, for a caller that has done so.
+absl::Status WriteHostSettings(const HostLayout& layout, const server::Settings& changes);
 
 // A restricted host can only send an empty RestrictedJoinRequest.
 std::unique_ptr<rpc::AdminClient> ConnectAsHost(const HostLayout& layout, const HostConfig& config);

@@ -21,6 +21,7 @@
 #include "lib/server/config/settings.h"
 #include "lib/server/membership/metadata_sharing.h"
 #include "lib/server/metadata_store/metadata_store.h"
+#include "lib/server/process/program.h"
 
 namespace storpool::host {
 namespace {
@@ -30,6 +31,21 @@ constexpr int64_t kElectionPatienceMs = 15'000;
 std::string WithIp(const std::string& address, const std::string& ip) {
   const std::string endpoint = Endpoint(ip, 0);
   return endpoint.substr(0, endpoint.rfind(':')) + address.substr(address.rfind(':'));
+}
+
+// `setting`: a list of [SCHEME://]HOST:PORT. None: it does not have `from`.
+std::optional<std::string> MoveAddresses(const std::string& setting, const std::string& from,
+                                         const std::string& to) {
+  std::vector<std::string> addresses = server::SplitPaths(setting);
+  bool has_any = false;
+  for (std::string& one : addresses) {
+    const size_t scheme = one.find("://"), start = scheme == std::string::npos ? 0 : scheme + 3;
+    if (env::HostOf(one.substr(start)) != from || one.find(':', start) == std::string::npos)
+      continue;
+    one = one.substr(0, start) + WithIp(one, to);
+    has_any = true;
+  }
+  return has_any ? std::optional(absl::StrJoin(addresses, ",")) : std::nullopt;
 }
 
 class Renumbering {
@@ -168,11 +184,10 @@ class Renumbering {
     for (const char* key :
          {"STORPOOL_METADATA_LISTEN", "STORPOOL_METADATA_HTTP", "STORPOOL_METADATA_METRICS",
           "STORPOOL_NODE_LISTEN", "STORPOOL_NODE_METRICS", "STORPOOL_CLIENT_NBD",
-          "STORPOOL_CLIENT_METRICS"}) {
+          "STORPOOL_CLIENT_METRICS", "STORPOOL_CLIENT_ISCSI"}) {
       const auto found = files.values.find(key);
-      if (found == files.values.end() || former.empty() || env::HostOf(found->second) != former)
-        continue;
-      changes_[key] = WithIp(found->second, ip_);
+      if (found == files.values.end() || former.empty()) continue;
+      if (const auto moved = MoveAddresses(found->second, former, ip_)) changes_[key] = *moved;
     }
     const auto sorted = [](std::vector<std::string> addresses) {
       std::ranges::sort(addresses);
@@ -181,7 +196,8 @@ class Renumbering {
     changes_anything_ =
         becomes_ != Folder::kStays || config_.address != before_.address ||
         (!options_.metadata.empty() && sorted(config_.metadata) != sorted(before_.metadata));
-    return CheckNotOverridden(layout_, changes_);
+    SP_RETURN_IF_ERROR(CheckNotOverridden(layout_, changes_));
+    return daemons_.CheckWouldStart(layout_, {.settings = changes_, .starts_daemons = true});
   }
 
   absl::Status Step(const std::string& text, const std::function<absl::Status()>& action) {
@@ -217,7 +233,7 @@ class Renumbering {
     const std::string own = config_.cluster.is_restricted() ? "" : "the address " + ip_ + " and ";
     SP_RETURN_IF_ERROR(Step(absl::StrCat("Write ", layout_.own_settings, ", with ", own,
                                          "metadata at ", changes_["STORPOOL_METADATA"]),
-                            [&] { return ChangeHostSettings(layout_, changes_); }));
+                            [&] { return WriteHostSettings(layout_, changes_); }));
     return Step("Start the daemons", [&] { return Start(); });
   }
 

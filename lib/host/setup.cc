@@ -50,6 +50,7 @@ class Setup {
     if (!plan.ok()) return plan.status();
     plan_ = *std::move(plan);
     SP_RETURN_IF_ERROR(daemons_.CheckInstalled());
+    SP_RETURN_IF_ERROR(CheckDaemonsWouldStart());
     SP_RETURN_IF_ERROR(CheckDiskKeys(layout_, plan_, daemons_));
     for (const std::string& warning : plan_.warnings) {
       if (options_.on_warning) options_.on_warning(warning);
@@ -69,6 +70,18 @@ class Setup {
   absl::Status Lock() {
     SP_ASSIGN_OR_RETURN(lock_, LockHost(layout_));
     return absl::OkStatus();
+  }
+
+  absl::Status CheckDaemonsWouldStart() {
+    server::FileSettings written;
+    if (!plan_.is_member) {
+      SP_ASSIGN_OR_RETURN(const std::string text,
+                          FormatHostConfig(layout_, plan_.config, plan_.front_ends));
+      SP_RETURN_IF_ERROR(server::AddSettings(text, layout_.own_settings, "", written));
+    }
+    HostChange change = {written.values, plan_.config.cluster, /*starts_daemons=*/true};
+    change.file->path = layout_.cluster_file;
+    return daemons_.CheckWouldStart(layout_, change);
   }
 
   absl::Status Admit(Admission& admission) {

@@ -38,22 +38,10 @@ constexpr uint32_t kClientCapabilities = 1u << CAP_SYS_ADMIN | 1u << CAP_SYS_RES
                                          1u << CAP_DAC_OVERRIDE | 1u << CAP_NET_ADMIN |
                                          1u << CAP_NET_RAW;
 constexpr std::chrono::seconds kRestartDelay{3};
+constexpr std::chrono::seconds kSilentWaitMax{8};
 constexpr Duration kStopTimeout = Duration::Seconds(60);
 
 std::atomic<bool> has_signal = false;
-
-// As under systemd, the daemons take their settings from the files alone.
-std::vector<std::string> DaemonEnvironment() {
-  std::vector<std::string> kept;
-  for (char** entry = environ; *entry != nullptr; ++entry) {
-    const std::string_view variable = *entry;
-    if (!variable.starts_with("SP_") && !variable.starts_with("STORPOOL_") &&
-        !variable.starts_with("NOTIFY_SOCKET=")) {
-      kept.emplace_back(variable);
-    }
-  }
-  return kept;
-}
 
 // Between fork and exec, so system calls only. A container may lack some of the capabilities.
 bool BecomeUser(const ServiceUser& user, gid_t group, uint32_t capabilities) {
@@ -81,6 +69,18 @@ std::string LastLineOf(const std::string& path) {
 }
 
 }  // namespace
+
+std::vector<std::string> DaemonEnvironment() {
+  std::vector<std::string> kept;
+  for (char** entry = environ; *entry != nullptr; ++entry) {
+    const std::string_view variable = *entry;
+    if (!variable.starts_with("SP_") && !variable.starts_with("STORPOOL_") &&
+        !variable.starts_with("NOTIFY_SOCKET=")) {
+      kept.emplace_back(variable);
+    }
+  }
+  return kept;
+}
 
 absl::StatusOr<std::string> FindOwnProgram(const std::string& program) {
   std::error_code error;
@@ -129,7 +129,11 @@ absl::Status Supervisor::Start(const HostConfig& config) {
     return Spawn(*children_.insert(std::prev(children_.end()), Child{kNodeProgram}));
   }
   auto lock = TryLockDaemons(layout_);
-  if (!lock.ok() || *lock == nullptr) return lock.status();
+  if (!lock.ok()) return lock.status();
+  if (*lock == nullptr) {
+    if (children_.empty()) explain_wait_at_ = std::chrono::steady_clock::now() + kSilentWaitMax;
+    return absl::OkStatus();
+  }
   lock_ = *std::move(lock);
   if (constexpr char kRun[] = "/run/storpool"; layout_.user && !PathExists(kRun)) {
     SP_RETURN_IF_ERROR(MakeOpenDirectory(kRun));
@@ -194,6 +198,13 @@ void Supervisor::Poll(Child& child) {
 
 absl::Status Supervisor::Check() {
   if (is_signalled()) return absl::CancelledError("interrupted");
+  if (explain_wait_at_ && std::chrono::steady_clock::now() > *explain_wait_at_ && options_.report) {
+    explain_wait_at_.reset();
+    options_.report(absl::StrCat(
+        "still waiting for this host's daemons, which another command runs; if one does not start, "
+        "that command's output or the logs in ",
+        layout_.state, " say why"));
+  }
   for (Child& child : children_) {
     Poll(child);
     // The first start may meet the dying daemons of an interrupted command.

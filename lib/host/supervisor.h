@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -62,6 +63,8 @@ class Supervisor final : public HostDaemons {
   std::unique_ptr<env::Descriptor> lock_;
   std::vector<Child> children_;  // in the order of their start
   bool has_failed_ = false;
+  // Only if another process runs the daemons, whose failures this one cannot see.
+  std::optional<std::chrono::steady_clock::time_point> explain_wait_at_;
 };
 
 }  // namespace storpool::host

@@ -79,16 +79,19 @@ class Server::Core {
         acceptor_(*context_),
         pause_(*context_) {}
 
-  absl::Status Start() {
+  absl::Status PrepareTls() {
     if (options_.certificate_file.empty() != options_.key_file.empty()) {
       return absl::InvalidArgumentError(
           absl::StrCat("TLS of the JSON API needs a certificate and its key: there is only ",
                        options_.certificate_file, options_.key_file,
                        "; give --http_certificate and --http_key, or neither"));
     }
-    if (!options_.certificate_file.empty() || options_.certificate != nullptr) {
-      if (absl::Status s = LoadTls(); !s.ok()) return s;
-    }
+    const bool has_tls = !options_.certificate_file.empty() || options_.certificate != nullptr;
+    return has_tls ? LoadTls() : absl::OkStatus();
+  }
+
+  absl::Status Start() {
+    if (absl::Status s = PrepareTls(); !s.ok()) return s;
     if (absl::Status s = Listen(); !s.ok()) return s;
     Accept();
     thread_ = std::thread([this] { context_->run(); });
@@ -253,6 +256,10 @@ absl::StatusOr<std::unique_ptr<Server>> Server::Start(ServerOptions options) {
   auto core = std::make_unique<Core>(std::move(options));
   if (absl::Status s = core->Start(); !s.ok()) return s;
   return std::unique_ptr<Server>(new Server(std::move(core)));
+}
+
+absl::Status Server::CheckTls(ServerOptions options) {
+  return Core(std::move(options)).PrepareTls();
 }
 
 Server::Server(std::unique_ptr<Core> core) : core_(std::move(core)) {}

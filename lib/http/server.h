@@ -38,6 +38,8 @@ class Server {
  public:
   // kUnavailable, kPermissionDenied, kInvalidArgument name the address or file and the way out.
   static absl::StatusOr<std::unique_ptr<Server>> Start(ServerOptions options);
+  // What Start would say of the certificate and its key.
+  static absl::Status CheckTls(ServerOptions options);
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
   // Closes all connections. Replies that come later are dropped.

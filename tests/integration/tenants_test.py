@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import signal
 import time
 import unittest
@@ -137,6 +138,106 @@ class RestrictedHostTest(TenantTest):
         self.until("etcd has restarted with the new keys",
                    lambda: "metadata-restart" not in {kind for kind, _ in self.kinds()})
         self.assertEqual({kind for kind, _ in self.kinds()}, {"metadata", "too-few-hosts"})
+
+    def assert_is_refused_whole(self, words, host, cause):
+        """Also as a dry run, and no file of the host changes."""
+        def files():
+            return {path: path.read_bytes() for path in pathlib.Path(host.directory).glob("*")
+                    if path.name.startswith(("cluster", "storpool.conf")) and path.is_file()}
+        before = files()
+        for prefix in ("--dry-run ", ""):
+            self.assertRegex(self.refusal(prefix + words, host), cause)
+        self.assertEqual(files(), before)
+
+    @contextlib.contextmanager
+    def setting(self, host, line):
+        path = pathlib.Path(host.directory, "storpool.conf.d", "test.conf")
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(line + "\n")
+        yield
+        path.unlink()
+
+    def test_no_command_leaves_a_daemon_that_cannot_start(self):
+        first, = self.cluster(1)
+        host, other = self.join("cluster token"), self.join("cluster token")
+        host.environment["PATH"] += ":" + os.path.abspath("daemons/bridge")
+        join = f"cluster join {self.data('host host2 rekey')['token']}"
+        for line, cause in {
+                f"STORPOOL_CLIENT_METRICS=https://{host.ip}:1": "--metrics: a restricted host",
+                "STORPOOL_CLIENT_NBD_TLS=cluster": "certificate for NBD",
+                "STORPOOL_CLIENT_ISCSI_CHAP=/none": "CHAP accounts /none",
+                "STORPOOL_CLIENT_ISCSI=192.0.2.1:3260": "not an address of this machine",
+                "STORPOOL_CLIENT_METRIX=1": "test.conf: line 1: the setting",
+                f"STORPOOL_BRIDGE_CLUSTER={host.directory}/cluster":
+                    "storpool_bridge .*test.conf.* would not start: the new /"}.items():
+            with self.subTest(line), self.setting(host, line):
+                for where in (f"directory {host.directory}", f"file {host.directory}/cluster"):
+                    self.assert_is_refused_whole(f"{join} {where}", host, cause)
+
+        self.assert_is_refused_whole(f"{join} file {other.directory}/cluster", other,
+                                     f"another host: client {other.client} of host3")
+        self.assertIn("another host", self.refusal(f"{join} file {other.directory}/cluster", host))
+        self.assertIn("metadata daemon",
+                      self.refusal(f"{join} file {first.directory}/metadata/cluster"))
+
+        newcomer = self.new_host()
+        with self.setting(newcomer, "STORPOOL_NODE_IO=fast"):
+            self.assert_is_refused_whole(
+                f"cluster join {self.token} disks {self.path('disk')} size 384M "
+                + " ".join(newcomer.words), newcomer, "storpool_node would not start")
+        self.assertFalse(os.path.exists(self.path("disk")))
+        self.assertEqual(len(self.data("host list")), 3)
+
+        renumber = f"--dry-run cluster renumber address 127.0.0.9 directory {first.directory}"
+        with self.setting(first, "STORPOOL_METADATA_HTTP_CERTIFICATE=/none"):
+            self.assertIn("storpool_metadata would not start", self.refusal(renumber))
+        with self.setting(first, f"STORPOOL_NODE_METRICS=https://{first.ip}:1"):
+            self.assertIn("would not use https://127.0.0.9:1", self.refusal(renumber))
+        self.ctl(renumber)
+
+        self.ctl(f"secret rotate start {self.path('new')}")
+        with self.setting(first, "STORPOOL_NODE_DISK_MEMORY=1M"):
+            self.assert_is_refused_whole(f"secret apply {self.path('new')}", first,
+                                         "storpool_node would not start")
+        # A host whose address has changed needs the secret before it can be renumbered.
+        with self.setting(first, "STORPOOL_NODE_METRICS=192.0.2.1:1"):
+            self.ctl(f"secret apply {self.path('new')}")
+
+    def test_a_hand_started_client_is_checked_and_a_restricted_host_never_needs_the_secret(self):
+        first, = self.cluster(1)
+        shutil.copy(first.directory + "/cluster", self.path("file"))
+        client = Process("client", 7, [
+            PATHS["storpool_client"], "--id=7", "--host", "guest", "--nbd=127.0.0.1:0",
+            "--nbd_tls=cluster", f"--cluster={self.path('file')}",
+            f"--metadata={first.ip}:{self.port}", f"--state_folder={self.folder}"],
+            self.path("client.log"))
+        client.start()
+        self.addCleanup(client.stop)
+        self.until("it has registered", lambda: self.tries("host guest rekey").returncode == 0)
+        token = self.data("host guest rekey")["token"]
+        self.assertRegex(
+            self.refusal(f"cluster join {token} file {self.path('file')}"),
+            rf"process {client.popen.pid}\) would not start: .*certificate for NBD")
+
+        worker = self.join("cluster token restricted")
+        self.attach("exposed", worker)
+        self.stop(worker)
+        self.ctl(f"secret rotate start {self.path('new')}")
+        self.assertIn("must not get the secret",
+                      self.refusal(f"secret apply {self.path('new')}", worker))
+
+        def remedies():
+            return json.dumps([one["remedies"] for one in self.findings() or []
+                               if one["kind"] == "secret-rotation"])
+        self.assertIn("secret apply", remedies())
+        self.assertNotIn(worker.name, remedies())
+        self.ctl(f"secret apply {self.path('new')}")
+        self.ctl(f"--cluster={self.path('file')} secret apply {self.path('new')}")
+        self.until("only the restricted host is pending", lambda: "need no file" in remedies())
+        self.assertNotIn("secret apply", remedies())
+        self.assertIn("secret rotate start FILE", self.refusal("host host1 revoke"))
+        self.assertEqual(self.data(f"host {worker.name} revoke")["detached"], ["exposed"])
+        self.assertEqual(self.data("secret rotate status")["pending"], [])
 
     def writer(self, uri):
         handle = nbd.NBD()

@@ -52,6 +52,12 @@ class KeysTest(SiteTest):
         _, second = self.cluster(2, "encrypt")
         key, disk = second.directory + "/disk-key", second.directory + ".disk"
         self.ctl("disk 201 remove")
+        os.mkdir(second.directory + "/storpool.conf.d")
+        typo = pathlib.Path(second.directory, "storpool.conf.d", "typo.conf")
+        typo.write_text("STORPOOL_NODE_IO=fast\n")  # The former key must still open it below.
+        self.assertIn("storpool_node would not start",
+                      self.refusal(f"disk key change {disk} {self.generate('unused')}", second))
+        typo.unlink()
         os.rename(key, self.path("saved"))
         self.assertIn("'key SOURCE'",
                       self.refusal(f"disk key change {disk} {self.generate('other')}", second))

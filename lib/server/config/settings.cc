@@ -44,14 +44,19 @@ std::vector<std::string> SharedSettings() {
           "STORPOOL_STATE_FOLDER"};
 }
 
+std::vector<std::string> SettingsFiles(const std::string& path) {
+  std::vector<std::string> paths = ConfFilesOf(path + ".d");
+  if (std::ifstream(path)) paths.insert(paths.begin(), path);
+  return paths;
+}
+
 absl::StatusOr<FileSettings> LoadSettings(const std::string& path, std::string_view host) {
+  const std::vector<std::string> paths = SettingsFiles(path);
   // Otherwise a mistyped name would lead to the cluster at the default address.
-  if (path != kSettingsPath && path == SettingsPath() && !std::ifstream(path)) {
+  if (path != kSettingsPath && path == SettingsPath() && paths.empty()) {
     return absl::InvalidArgumentError("cannot read " + path + "; correct or unset " +
                                       kSettingsVariable);
   }
-  std::vector<std::string> paths = ConfFilesOf(path + ".d");
-  paths.insert(paths.begin(), path);
   FileSettings settings;
   for (const std::string& one : paths) {
     std::ifstream file(one, std::ios::binary);

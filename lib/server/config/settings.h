@@ -24,6 +24,9 @@ std::string SettingsPath();
 // (flag_settings.h).
 std::vector<std::string> SharedSettings();
 
+// Those of `path` and `path`.d that exist, in the order in which they are read.
+std::vector<std::string> SettingsFiles(const std::string& path);
+
 // `path` and `path`.d. Files that are not there, or that this user may not read, say nothing.
 // kInvalidArgument names the file and the line that is not understood.
 absl::StatusOr<FileSettings> LoadSettings(const std::string& path, std::string_view host);

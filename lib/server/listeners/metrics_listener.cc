@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "lib/api/keys.h"
+#include "lib/base/check.h"
 #include "lib/env/posix/host.h"
 #include "lib/env/posix/posix_clock.h"
 #include "lib/env/posix/sparing_log.h"
@@ -26,22 +27,26 @@ struct MetricsRefusals {
 
 }  // namespace
 
+std::string MetricsAddress(const std::string& setting) {
+  return std::string(absl::StripPrefix(absl::StripPrefix(setting, "https://"), "http://"));
+}
+
+absl::Status CheckMetrics(const std::string& setting, bool is_restricted) {
+  if (!is_restricted || !setting.starts_with("https://")) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "--metrics: a restricted host cannot issue itself a certificate; use http://");
+}
+
 absl::StatusOr<std::unique_ptr<http::Server>> StartListener(MetricsListener listener) {
   if (listener.address.empty()) return nullptr;
-  absl::string_view address = listener.address;
-  const bool is_secured = absl::ConsumePrefix(&address, "https://");
-  absl::ConsumePrefix(&address, "http://");
+  SP_RETURN_IF_ERROR(CheckMetrics(listener.address, listener.keyring->keys().host.client != 0));
   const auto refusals = std::make_shared<MetricsRefusals>(*listener.log);
   http::ServerOptions options;
   options.name = "--metrics";
-  options.listen = std::string(address);
+  options.listen = MetricsAddress(listener.address);
   options.connections_max = kMetricsConnectionsMax;
   options.log = &refusals->log;
-  if (is_secured && listener.keyring->keys().host.client != 0) {
-    return absl::InvalidArgumentError(
-        "--metrics: a restricted host cannot issue itself a certificate; use http://");
-  }
-  if (is_secured) {
+  if (listener.address.starts_with("https://")) {
     auto certificate = env::ServerCertificate::Make({.keyring = listener.keyring,
                                                      .name = "metrics",
                                                      .hosts = {env::HostOf(options.listen)},

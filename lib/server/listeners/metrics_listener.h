@@ -33,6 +33,11 @@ struct MetricsListener {
   std::function<std::optional<http::Response>(const http::Head& head)> check = nullptr;
 };
 
+// HOST:PORT of a value of --metrics.
+std::string MetricsAddress(const std::string& setting);
+// Refuses a value that this kind of host cannot serve.
+absl::Status CheckMetrics(const std::string& setting, bool is_restricted);
+
 // nullptr without an address. Errors name the address and the way out.
 absl::StatusOr<std::unique_ptr<http::Server>> StartListener(MetricsListener listener);
 

@@ -96,9 +96,12 @@ absl::Status JoinRestricted(Records& r, const RestrictedJoinRequest& request, Ou
 absl::Status RevokeHost(Records& r, const std::string& name, Outcome& out) {
   const Host* host = FindHost(r, name);
   if (host == nullptr || !host->has_restriction()) {
-    return InvalidParam(absl::StrCat(
-        "host ", name, " is not restricted: it has the cluster secret, so only a rotation ends ",
-        "its access; see 'storpoolctl secret rotate help'"));
+    return remedy::Advise(
+        InvalidParam(
+            "host " + name +
+            " is not restricted: it has the cluster secret, so only a rotation ends its access"),
+        "begin one with '{command}', and do not give that host the new file",
+        {"storpoolctl secret rotate start FILE"});
   }
   // Each time, so that the tokens of an earlier rekey are void.
   RevokeKey(r, *host, out);
