@@ -60,7 +60,8 @@ absl::StatusOr<env::ProgramResult> RunCheck(const std::string& path, FoundDaemon
   const bool has_files = !server::SettingsFiles(daemon.config).empty();
   daemon.settings[server::kSettingsVariable] = has_files ? daemon.config : "/dev/null";
   std::vector<std::string> environment = DaemonEnvironment();
-  for (const auto& [key, value] : daemon.settings) environment.push_back(key + "=" + value);
+  for (const auto& [key, value] : daemon.settings)
+    environment.push_back(absl::StrCat(key, "=", value));
   // The client's capabilities let it read what root can.
   const bool changes_user = user && daemon.program != remedy::kClient;
   const std::vector<gid_t> groups = changes_user ? GroupsOf(*user) : std::vector<gid_t>();
