@@ -212,6 +212,24 @@ int sp_appliance_replace_drive(sp_appliance* appliance, uint32_t old_disk, const
                 storpool::capi::LastDetails());
 }
 
+int sp_appliance_replace_drive_wait(sp_appliance* appliance, uint32_t old_disk,
+                                    const sp_drive* drive, const sp_replace_options* options,
+                                    uint32_t* disk) {
+  if (const int error = RequireOpen(appliance)) return error;
+  if (drive == nullptr || Text(drive->path).empty()) return Missing("path");
+  const sp_replace_options given = options != nullptr ? *options : sp_replace_options{};
+  return Report(Shielded([&] {
+    const auto on_progress = [&given](const storpool::host::DrainProgress& left) {
+      return given.progress == nullptr || given.progress(given.user, left.bytes_left) != 0;
+    };
+    const auto id = appliance->running->servers->ReplaceDisk(
+        old_disk, DriveOf(*drive),
+        {.force = given.force != 0, .dry_run = given.dry_run != 0, .on_progress = on_progress});
+    if (id.ok() && disk != nullptr) *disk = *id;
+    return id.status();
+  }));
+}
+
 int sp_appliance_open(sp_appliance* appliance, const char* directory) {
   return Start(appliance, directory, [=] { return Appliance::Open(appliance->options); });
 }

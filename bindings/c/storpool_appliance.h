@@ -73,6 +73,23 @@ int sp_appliance_add_drive(sp_appliance* appliance, const sp_drive* drive, uint3
 int sp_appliance_replace_drive(sp_appliance* appliance, uint32_t old_disk, const sp_drive* drive,
                                uint32_t* disk);
 
+typedef struct sp_replace_options {
+  int force;   /* gives up an old disk that is out even if no other copy of its data is up */
+  int dry_run; /* only checks */
+  /* Called on this thread during a drain, unless NULL. Returning 0 ends the wait with SP_EBUSY. */
+  int (*progress)(void* user, uint64_t bytes_left);
+  void* user;
+} sp_replace_options;
+
+/*
+ * As sp_appliance_replace_drive(), but waits until the old disk is empty, and forgets it. Refused
+ * beforehand if that disk cannot be drained, or is out with the last copy of anything. After an
+ * interruption, repeat the call. `options` may be NULL.
+ */
+int sp_appliance_replace_drive_wait(sp_appliance* appliance, uint32_t old_disk,
+                                    const sp_drive* drive, const sp_replace_options* options,
+                                    uint32_t* disk);
+
 /*
  * Creates the cluster in `directory`, or restarts the one that is there. Blank disks are formatted.
  * Disks that are in no placement group join the group "default". If a known disk is missing or has

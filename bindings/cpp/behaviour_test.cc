@@ -154,6 +154,34 @@ TEST_P(BehaviourTest, DrainsAndForgetsADriveUnderLoad) {
   EXPECT_EQ(cluster.GetSpace().value().capacity, StatusOf(box, "c").capacity);
 }
 
+TEST_P(BehaviourTest, ReplacesADriveToTheEnd) {
+  {
+    const auto box = Start({LargeDisk("b")}).value();
+    EnsureSingle(box).Open().value().Write(0, Block('x')).value();
+    if (IsClustered()) box.cluster().DeleteTemplate("default").value();
+    const uint32_t old = StatusOf(box, "b").id;
+    EXPECT_THAT(box.ReplaceDiskAndWait(old, Path("b")), FailsWith(kInvalidArgument, "itself"));
+    box.ReplaceDiskAndWait(old, LargeDisk("c"), {.dry_run = true}).value();
+    EXPECT_FALSE(fs::exists(Path("c")));
+    const auto stop = [](uint64_t) { return false; };
+    const Result<uint32_t> first =
+        box.ReplaceDiskAndWait(old, LargeDisk("c"), {.on_progress = stop});
+    EXPECT_TRUE(first || first.error().code() == kBusy);  // The drain may be over at once.
+    const uint32_t added = box.ReplaceDiskAndWait(old, LargeDisk("c")).value();
+    EXPECT_EQ(added, StatusOf(box, "c").id);
+    EXPECT_EQ(box.cluster().ListDiskStatus().value().size(), 1u);
+    EXPECT_EQ(ReadBlock(EnsureSingle(box)), Block('x'));
+    box.AddDisk(LargeDisk("d")).value();
+  }
+  fs::remove(Path("c"));
+  const auto box = Start({Path("d")}).value();
+  const uint32_t dead = StatusOf(box, "c").id;
+  Await([&] { return StatusOf(box, "c").state != DiskState::kUp; });
+  EXPECT_THAT(box.ReplaceDiskAndWait(dead, LargeDisk("e")), FailsWith(kBusy, "volume db"));
+  box.ReplaceDiskAndWait(dead, LargeDisk("e"), {.force = true}).value();
+  EXPECT_EQ(box.cluster().ListDiskStatus().value().size(), 2u);
+}
+
 TEST_P(BehaviourTest, ItsIscsiNamesAreUniqueAndStay) {
   std::string sockets = "/tmp/vhost-XXXXXX";  // The test's directory is too long for a socket.
   ASSERT_NE(mkdtemp(sockets.data()), nullptr);

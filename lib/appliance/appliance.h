@@ -18,6 +18,7 @@
 #include "lib/embed/client_server.h"
 #include "lib/embed/metadata_server.h"
 #include "lib/embed/node_server.h"
+#include "lib/host/replacement.h"
 #include "lib/host/setup.h"
 #include "lib/rpc/admin_client.h"
 
@@ -55,6 +56,9 @@ class Appliance {
   // Returns its id once it serves. Without `groups` it joins those that a listed drive would.
   absl::StatusOr<uint32_t> AddDisk(const embed::HostDrive& drive,
                                    const std::vector<std::string>& groups = {});
+  // The same in the groups of `old_disk`. Returns when that is empty and forgotten.
+  absl::StatusOr<uint32_t> ReplaceDisk(uint32_t old_disk, const embed::HostDrive& drive,
+                                       const host::ReplacementOptions& options);
   // Removes what is left of disks that metadata has forgotten.
   virtual absl::Status DropForgotten() { return absl::OkStatus(); }
   // Writes the file of a backup location, and runs backups from now on. False: it is as it was.
@@ -90,6 +94,8 @@ class Appliance {
 
   virtual void Limit(embed::KnownDisks& known) const = 0;
   virtual absl::Status Serve(const embed::AssignedDisk& disk) = 0;
+  // Keeps the next start from using a disk that is about to be forgotten, unless it is listed.
+  virtual absl::Status Drop(const DiskInfo& /*disk*/) { return absl::OkStatus(); }
   // Where own disks go that are in no placement group.
   virtual std::map<std::string, std::vector<uint32_t>> Groups(
       const DiskListAnswer& list, const HostListAnswer& hosts) const = 0;

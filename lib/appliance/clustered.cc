@@ -16,6 +16,7 @@
 #include "lib/embed/option_checks.h"
 #include "lib/host/activation.h"
 #include "lib/host/disks.h"
+#include "lib/host/growth.h"
 #include "lib/metadata/state/cluster/enrollment.h"
 #include "lib/remedy/refusal.h"
 #include "lib/server/membership/standby.h"
@@ -190,6 +191,8 @@ class Clustered final : public Appliance, private host::HostDaemons {
     constexpr int64_t kAddMs = 60'000;  // longer than metadata waits for the node
     return admin_->Ask(request, kAddMs).status();
   }
+
+  absl::Status Drop(const DiskInfo& disk) override { return host::DropHostDisk(layout_, disk); }
 
   std::map<std::string, std::vector<uint32_t>> Groups(const DiskListAnswer& list,
                                                       const HostListAnswer& hosts) const override {

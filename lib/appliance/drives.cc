@@ -17,6 +17,7 @@
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/host/activation.h"
 #include "lib/host/disk_keys.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::appliance {
 namespace {
@@ -45,6 +46,22 @@ struct DrivePaths {
   std::string file;
   std::map<std::string, bool> is_added = {};
 };
+
+absl::Status IsOldDisk(const embed::HostDrive& drive, uint32_t id) {
+  return absl::InvalidArgumentError(absl::StrCat(drive.path, " is disk ", id, " itself"));
+}
+
+// Refuses what AddDisk would not take, but creates no file.
+absl::StatusOr<uint64_t> SizeOfFreeDrive(const embed::HostDrive& drive,
+                                         const embed::ClusterUuid& cluster) {
+  SP_ASSIGN_OR_RETURN(const auto disks, host::InspectHostDisks({drive}, cluster, {}));
+  const host::HostDisk& disk = disks.front();
+  if (disk.verdict.is_blank() || disk.verdict.OwnDisk() != nullptr) {
+    return std::max(disk.create_bytes, disk.verdict.contents.place.size_bytes);
+  }
+  return embed::AdviseErasing(disk.verdict.Explain(
+      drive.path, absl::AlreadyExistsError("disk " + drive.path + " " + disk.verdict.Describe())));
+}
 
 }  // namespace
 
@@ -167,6 +184,47 @@ absl::StatusOr<uint32_t> Appliance::AddDisk(const embed::HostDrive& drive,
   }
   SP_RETURN_IF_ERROR(PlaceNewDisks());
   return disk.id.value();
+}
+
+absl::StatusOr<uint32_t> Appliance::ReplaceDisk(uint32_t old_disk, const embed::HostDrive& drive,
+                                                const host::ReplacementOptions& options) {
+  SP_ASSIGN_OR_RETURN(const DiskListAnswer list, admin_->Ask(DiskListRequest()));
+  const DiskInfo *old = host::FindDisk(list, old_disk), *there = host::FindDiskAt(list, drive.path);
+  const bool serves = there != nullptr && Owns(there->disk()) && there->disk().state() == Disk::UP;
+  if (old == nullptr && serves) {  // An earlier call has got that far.
+    if (!options.dry_run) SP_RETURN_IF_ERROR(DropForgotten());
+    return there->disk().id();
+  }
+  if (old == nullptr || !Owns(old->disk())) {
+    return About({kinds::kDisk, old_disk},
+                 absl::NotFoundError(absl::StrCat("this appliance has no disk ", old_disk)));
+  }
+  if (there == old) return IsOldDisk(drive, old_disk);
+  // The node may hold what is at the path of a disk that is out.
+  const bool may_be_held =
+      old->disk().state() != Disk::UP && embed::Overlap(old->device().path(), drive.path);
+  uint64_t drive_bytes = 0;
+  if (!serves && !may_be_held) {
+    SP_ASSIGN_OR_RETURN(drive_bytes, SizeOfFreeDrive(drive, cluster_.uuid));
+  }
+  host::Replacement replacement(*admin_, *old, options);
+  SP_RETURN_IF_ERROR(
+      remedy::RenderForCaller(replacement.Check(list, drive_bytes), remedy::RunnerOfProcess()));
+  if (options.dry_run) return 0;
+  SP_RETURN_IF_ERROR(replacement.ReleaseIfOut());
+  uint32_t id = serves ? there->disk().id() : 0;
+  SP_RETURN_IF_ERROR(replacement.HandOver([&] {
+    if (!serves) {
+      SP_ASSIGN_OR_RETURN(id, AddDisk(drive, replacement.groups()));
+    }
+    if (id == old_disk) return IsOldDisk(drive, id);  // It could not be read before.
+    host::DisksByGroup groups;
+    for (const std::string& group : replacement.groups()) groups[group] = {id};
+    return host::PlaceInGroups(*admin_, groups);
+  }));
+  SP_RETURN_IF_ERROR(replacement.Finish(id, [&] { return Drop(replacement.old()); }));
+  SP_RETURN_IF_ERROR(DropForgotten());
+  return id;
 }
 
 absl::Status Appliance::PlaceNewDisks() {

@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/reasons.h"
 #include "lib/control/released_texts.h"
+#include "lib/metadata/state/cluster/hosts.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/placement/policy.h"
 
@@ -67,6 +68,14 @@ std::vector<std::string> GroupsOf(uint32_t disk, const metadata::State& state) {
       names.push_back(group.name());
   }
   return names;
+}
+
+bool TakesBlankDrives(uint32_t node, const metadata::State& state) {
+  const Node* record = state.FindNode(node);
+  if (record == nullptr) return false;
+  const Host* host = metadata::FindHost(state.records(), record->host());
+  return record->runner().kind() == Runner::LIBRARY ||
+         (host != nullptr && host->has_enrollment() && host->enrollment().id() == node);
 }
 
 std::string FaultSetOfDisk(uint32_t disk, const metadata::State& state,

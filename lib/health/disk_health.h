@@ -33,4 +33,7 @@ std::string FaultSetOfDisk(uint32_t disk, const metadata::State& state,
 // Chains that no disk but this serves and is up: without it nobody has what they hold.
 uint32_t ChainsOnlyOn(uint32_t disk, const metadata::State& state);
 
+// Whether one command gives the node a blank drive: on an installed host, or in an appliance.
+bool TakesBlankDrives(uint32_t node, const metadata::State& state);
+
 }  // namespace storpool::health

@@ -2,6 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/size.h"
+#include "lib/health/disk_health.h"
 
 namespace storpool::health {
 
@@ -25,7 +26,16 @@ FindingDraft& FindingDraft::Remedy(const Finding::Remedy& remedy) {
   return *this;
 }
 
-FindingDraft& FindingDraft::RemedyByDisk(uint32_t node, const std::vector<std::string>& groups) {
+FindingDraft& FindingDraft::RemedyByDisk(const metadata::State& state, uint32_t node,
+                                         const std::vector<std::string>& groups) {
+  if (TakesBlankDrives(node, state)) {
+    remedy::Step add("storpoolctl disk add PATH");
+    for (const std::string& group : groups) {
+      add.message.add_words("group");
+      add.message.add_words(group);
+    }
+    return Remedy("add a drive", {Do::SUPPLY_DRIVE, add}, Subject("node", node));
+  }
   Steps steps = {Do::SUPPLY_DRIVE,
                  "storpoolctl disk init PATH id NEW_ID",
                  {"storpoolctl disk add PATH server $0", node}};

@@ -39,7 +39,8 @@ class FindingDraft {
   }
   FindingDraft& Remedy(const Finding::Remedy& remedy);
   // By a further disk of this node, in these groups.
-  FindingDraft& RemedyByDisk(uint32_t node, const std::vector<std::string>& groups);
+  FindingDraft& RemedyByDisk(const metadata::State& state, uint32_t node,
+                             const std::vector<std::string>& groups);
   // By lifting backgroundLimit, if there is one.
   FindingDraft& RemedyByLimit(const metadata::State& state);
 

@@ -176,7 +176,7 @@ void ExplainLack(const TableCase& c, const std::set<uint32_t>& disks, FindingDra
     draft.Because("no disk can take another mirror: " + c.leader.live().relocation_blocked());
     const std::set<std::string> groups = {c.table.place_head(), c.table.place_all(),
                                           c.table.place_tail()};
-    draft.RemedyByDisk(NodeWithLeastRoom(c), {groups.begin(), groups.end()});
+    draft.RemedyByDisk(c.leader.state(), NodeWithLeastRoom(c), {groups.begin(), groups.end()});
   } else if (!explained) {
     draft.Because("their new mirrors do not have all data yet")
         .RemedyByLimit(c.leader.state())

@@ -22,8 +22,13 @@ namespace {
 // From this share of its space on, a disk that is filling needs urgent action.
 constexpr uint32_t kFullPercent = 90;
 
-Finding::Remedy Replacement(const Disk& disk) {
+Finding::Remedy Replacement(const metadata::State& state, const Disk& disk) {
   const std::string node = Subject("node", disk.node());
+  if (TakesBlankDrives(disk.node(), state)) {
+    return remedy::Make(disk.state() == Disk::UP ? "replace the drive; pull it only afterwards"
+                                                 : "replace the drive; if it hangs, pull it first",
+                        {Do::SUPPLY_DRIVE, {"storpoolctl disk $0 replace PATH", disk.id()}}, node);
+  }
   Steps steps = {Do::SUPPLY_DRIVE,
                  "storpoolctl disk init PATH id NEW_ID",
                  {"storpoolctl disk $0 replace PATH", disk.id()}};
@@ -62,7 +67,7 @@ void AddFullness(const metadata::State& state, const Disk& disk, const DiskRoom&
       .Until(absl::StrCat(
           "it is less than ", metadata::kDiskFillingPercent, " % full",
           percent < metadata::kDiskFillingPercent ? ", not counting reserved space" : ""))
-      .RemedyByDisk(disk.node(), GroupsOf(disk.id(), state))
+      .RemedyByDisk(state, disk.node(), GroupsOf(disk.id(), state))
       .Remedy("delete or trim unneeded data; these commands show what uses the space",
               {"storpoolctl volume usedSpace", "storpoolctl snapshot space"});
 }
@@ -105,7 +110,8 @@ void AddLostBlocks(uint32_t disk, const DiskScrub& scrub, Findings& findings) {
               {{"storpoolctl disk $0 scrub", disk}});
 }
 
-void AddScrubFindings(const Disk& disk, const DiskScrub& scrub, Findings& findings) {
+void AddScrubFindings(const metadata::State& state, const Disk& disk, const DiskScrub& scrub,
+                      Findings& findings) {
   const std::string subject = Subject("disk", disk.id());
   const remedy::Step scrub_again("storpoolctl disk $0 scrub start", disk.id());
   if (scrub.damaged_pages() > 0) {
@@ -116,7 +122,7 @@ void AddScrubFindings(const Disk& disk, const DiskScrub& scrub, Findings& findin
                           "other replica, then replace it"))
         .Because("one index table has more damaged pages than its parity can repair")
         .Until("the disk is replaced")
-        .Remedy(Replacement(disk));
+        .Remedy(Replacement(state, disk));
   }
   if (scrub.more_lost()) {
     findings
@@ -145,7 +151,8 @@ void AddScrubFindings(const Disk& disk, const DiskScrub& scrub, Findings& findin
   AddLostBlocks(disk.id(), scrub, findings);
 }
 
-void AddSignsOfAge(const Disk& disk, const DriveHealth& health, Findings& findings) {
+void AddSignsOfAge(const metadata::State& state, const Disk& disk, const DriveHealth& health,
+                   Findings& findings) {
   const std::string subject = Subject("disk", disk.id());
   const std::string concerns = absl::StrJoin(health.concerns(), ", ");
   if (!health.is_failing() && concerns.empty()) return;
@@ -158,7 +165,7 @@ void AddSignsOfAge(const Disk& disk, const DriveHealth& health, Findings& findin
       .Add(health.is_failing() ? Finding::DEGRADED : Finding::WARNING, "drive-ages", subject, text)
       .Because("the drive reports this in its SMART data")
       .Until("the SMART warning clears, or the drive is replaced")
-      .Remedy(Replacement(disk));
+      .Remedy(Replacement(state, disk));
 }
 
 void AddSpaceRemedy(const metadata::DiskRecord& record, bool of_journal, FindingDraft draft) {
@@ -235,7 +242,8 @@ void AddSlowButKept(const metadata::Leader& leader, Findings& findings) {
     if (of_node) {
       AddSlowNodeRemedy(slow.node, draft);
     } else {
-      draft.Remedy(slow.of_journal ? JournalReplacement(*record) : Replacement(record->disk()));
+      draft.Remedy(slow.of_journal ? JournalReplacement(*record)
+                                   : Replacement(leader.state(), record->disk()));
     }
   }
 }
@@ -338,7 +346,7 @@ void AddDiskOut(const metadata::Leader& leader, const metadata::DiskRecord& reco
                  node);
     return;
   } else if (HasObject(cause, kinds::kJournal)) {
-    return AddJournalRemedies(record, /*has_last_copies=*/last_copies > 0, draft);
+    return AddJournalRemedies(leader.state(), record, /*has_last_copies=*/last_copies > 0, draft);
   } else {
     draft.Remedy("check the drive (cable, bay, 'dmesg'), then restart the node to test it",
                  {Do::REPAIR_HOST, {Do::RESTART, {remedy::kNode}}}, node);
@@ -347,9 +355,13 @@ void AddDiskOut(const metadata::Leader& leader, const metadata::DiskRecord& reco
     draft.Remedy("if it does not open, stop the node, make a repaired copy, and use that instead",
                  {{Do::STOP, {remedy::kNode}}, "storpool_disk salvage PATH NEW_PATH", Do::BY_HAND},
                  node);
+    if (by_operator || !TakesBlankDrives(disk.node(), leader.state())) return;
+    draft.Remedy("if no copy can be brought back, give up that data, and replace the drive",
+                 {Do::SUPPLY_DRIVE, {"storpoolctl disk $0 replace PATH force yes", disk.id()}},
+                 node);
     return;
   }
-  draft.Remedy(Replacement(disk))
+  draft.Remedy(Replacement(leader.state(), disk))
       .Remedy("continue without it", {{"storpoolctl disk $0 forget", disk.id()}});
 }
 
@@ -372,8 +384,8 @@ Findings OfDisks(const metadata::Leader& leader, Instant now, StatusAnswer& answ
       AddBackingFilling(record, room->backing(), /*of_journal=*/false, findings);
       AddBackingFilling(record, room->journal_backing(), /*of_journal=*/true, findings);
       AddRefusedSessions(state, record, *room, findings);
-      AddScrubFindings(disk, WithNames(room->scrub(), state), findings);
-      AddSignsOfAge(disk, room->health(), findings);
+      AddScrubFindings(state, disk, WithNames(room->scrub(), state), findings);
+      AddSignsOfAge(state, disk, room->health(), findings);
     } else if (live.opened_percent(disk) && !record.ejected_by_operator()) {
       findings
           .Add(Finding::DEGRADED, "disk-opening", Subject("disk", id),

@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/base/size.h"
+#include "lib/health/disk_health.h"
 
 namespace storpool::health {
 namespace {
@@ -59,8 +60,8 @@ Finding::Remedy JournalReplacement(const metadata::DiskRecord& record, std::stri
                       Subject("node", disk.node()));
 }
 
-void AddJournalRemedies(const metadata::DiskRecord& record, bool has_last_copies,
-                        FindingDraft draft) {
+void AddJournalRemedies(const metadata::State& state, const metadata::DiskRecord& record,
+                        bool has_last_copies, FindingDraft draft) {
   const uint32_t disk = record.disk().id();
   const std::string node = Subject("node", record.disk().node());
   draft
@@ -69,7 +70,17 @@ void AddJournalRemedies(const metadata::DiskRecord& record, bool has_last_copies
               {Do::REPAIR_HOST, {Do::RESTART, {remedy::kNode}}}, node)
       .Remedy(JournalReplacement(record));
   if (has_last_copies) return;
-  draft.Remedy("if the journal is lost, make the same hard disk a new disk with a new journal",
+  constexpr char kAnew[] =
+      "if the journal is lost, make the same hard disk a new disk with a new journal";
+  if (TakesBlankDrives(record.disk().node(), state)) {
+    draft.Remedy(
+        kAnew,
+        {Do::SUPPLY_DRIVE,
+         {"storpoolctl disk $0 replace $1 journal JOURNAL erase", disk, record.device().path()}},
+        node);
+    return;
+  }
+  draft.Remedy(kAnew,
                {Do::SUPPLY_DRIVE,
                 {"storpoolctl disk $0 remove", disk},
                 "storpoolctl disk init PATH id NEW_ID journal JOURNAL force yes",

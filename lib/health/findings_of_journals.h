@@ -12,8 +12,8 @@ Finding::Remedy JournalReplacement(
     const metadata::DiskRecord& record,
     std::string text = "give the disk another journal, or record a new path of its own");
 // For a disk that is out because of its journal.
-void AddJournalRemedies(const metadata::DiskRecord& record, bool has_last_copies,
-                        FindingDraft draft);
+void AddJournalRemedies(const metadata::State& state, const metadata::DiskRecord& record,
+                        bool has_last_copies, FindingDraft draft);
 // Of a disk that is up.
 void AddJournalFindings(const metadata::DiskRecord& record, const DiskJournal& journal,
                         Findings& findings);

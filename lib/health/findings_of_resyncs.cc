@@ -43,7 +43,7 @@ void ExplainStall(const metadata::Leader& leader, const Disk& target,
   const DiskRoom* room = leader.live().room(target.id());
   if (room != nullptr && room->usable_bytes() > 0 && room->free_bytes() < kCreditPieceBytesMax) {
     draft.Because("the disk has no free space for the new blocks that it must receive")
-        .RemedyByDisk(target.node(), GroupsOf(target.id(), leader.state()))
+        .RemedyByDisk(leader.state(), target.node(), GroupsOf(target.id(), leader.state()))
         .Remedy("delete unneeded volumes or snapshots; these commands show what uses the space",
                 {"storpoolctl volume usedSpace", "storpoolctl snapshot space"});
     return;

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/base/size.h"
+#include "lib/health/disk_health.h"
 #include "lib/health/what_if.h"
 #include "lib/metadata/state/chains/maintenance.h"
 #include "lib/metadata/state/restore/jumps.h"
@@ -61,16 +62,22 @@ void AddNodeDown(const HostsView& view, uint32_t node, const std::vector<uint32_
   if (maintenance == nullptr && IsCutOff(view, node, now)) {
     return AddNodeCutOff(view, node, since, ends, findings);
   }
-  findings
-      .Add(Finding::DEGRADED, "node-down", subject,
-           subject + (maintenance != nullptr ? " is down for maintenance"
-                                             : " is down: start it, or check its log"))
-      .Because(WhyNodeIsDown(leader.live(), node))
-      .Until(ends)
-      .Since(since)
-      .Remedy(absl::StrCat("restart it; if that fails, see {}", OldMetadataCaution(leader, node)),
-              {{Do::RESTART, {remedy::kNode}}, {Do::READ_LOG, {remedy::kNode}}}, subject)
-      .Remedy("if it is permanently lost, forget it", forget);
+  FindingDraft draft =
+      findings
+          .Add(Finding::DEGRADED, "node-down", subject,
+               subject + (maintenance != nullptr ? " is down for maintenance"
+                                                 : " is down: start it, or check its log"))
+          .Because(WhyNodeIsDown(leader.live(), node))
+          .Until(ends)
+          .Since(since)
+          .Remedy(
+              absl::StrCat("restart it; if that fails, see {}", OldMetadataCaution(leader, node)),
+              {{Do::RESTART, {remedy::kNode}}, {Do::READ_LOG, {remedy::kNode}}}, subject);
+  if (TakesBlankDrives(node, leader.state())) {
+    draft.Remedy("if its log says that no drive works, replace the drive",
+                 {Do::SUPPLY_DRIVE, {"storpoolctl disk $0 replace PATH", disks.front()}}, subject);
+  }
+  draft.Remedy("if it is permanently lost, forget it", forget);
 }
 
 // New keys end connections.

@@ -77,7 +77,8 @@ bool AddDrain(const metadata::Leader& leader, const Disk& disk, uint32_t chains,
            absl::StrCat(subject, " cannot be drained: ", why))
       .Because("no disk can take its chains: " + why)
       .Until(ends)
-      .RemedyByDisk(NodeForReplacement(leader.state(), disk), GroupsOf(disk.id(), leader.state()))
+      .RemedyByDisk(leader.state(), NodeForReplacement(leader.state(), disk),
+                    GroupsOf(disk.id(), leader.state()))
       .Remedy("keep the disk", {{"storpoolctl disk $0 softEjectCancel", disk.id()}});
   return true;
 }
@@ -131,7 +132,7 @@ void AddFill(const metadata::Leader& leader, const metadata::FillRecord& fill, c
   } else if (const uint32_t disk = leader.fills().ShortDiskOf(fill.lineage());
              disk != 0 && state.FindDisk(disk) != nullptr) {
     FindingDraft draft = waits(absl::StrCat("disk ", disk, " is nearly full"));
-    draft.RemedyByDisk(state.FindDisk(disk)->disk().node(), GroupsOf(disk, state))
+    draft.RemedyByDisk(state, state.FindDisk(disk)->disk().node(), GroupsOf(disk, state))
         .Remedy("delete or trim unneeded data", {"storpoolctl volume usedSpace"});
     if (!moves) return;
     draft.Remedy("cancel the move",

@@ -17,6 +17,7 @@
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/env/tls/identity.h"
 #include "lib/host/disk_keys.h"
+#include "lib/host/growth.h"
 #include "lib/host/issuer.h"
 #include "lib/host/leave.h"
 #include "lib/host/network.h"
@@ -178,9 +179,7 @@ class Planner {
       if (is_gone ||
           std::ranges::count(config_.disks, ResolvedDiskPath(disk.path), ResolvedDiskPath) != 0)
         continue;
-      return absl::AlreadyExistsError(
-          absl::StrCat("this host is already set up, without ", disk.path,
-                       "; add a disk with 'storpoolctl disk init' and 'storpoolctl disk add'"));
+      return AdviseAdding(layout_, disk);
     }
     if (IsStillMember(layout_, config_, /*timeout_ms=*/1000).value_or(true))
       return config_.witness ? CheckIsStillWitness() : absl::OkStatus();

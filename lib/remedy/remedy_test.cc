@@ -31,6 +31,17 @@ Remedy Rendered(Runner::Kind kind, Remedy remedy) {
   return remedy;
 }
 
+TEST(RemedyTest, ADriveIsGivenToItsHost) {
+  const auto command = [](Runner::Kind kind, const Step& step) {
+    return Rendered(kind, Make("do it", {step}, "node 1")).commands(0);
+  };
+  EXPECT_THAT(command(Runner::CLUSTER_RUN, "storpoolctl disk add PATH"), HasSubstr(" directory "));
+  EXPECT_EQ(command(Runner::CLUSTER_RUN, "storpoolctl disk add PATH server 1"),
+            "storpoolctl disk add PATH server 1");
+  EXPECT_THAT(command(Runner::LIBRARY, "storpoolctl disk 7 replace PATH"),
+              HasSubstr("ReplaceDiskAndWait with disk 7"));
+}
+
 // tests/remedies does the same with the remedies that the product has.
 TEST(RemedyTest, EveryStepRendersForEveryRunner) {
   const std::set<int> only_in_text = {Do::BY_HAND, Do::WAIT, Do::REPAIR_HOST, Do::REPAIR_NETWORK,

@@ -23,6 +23,13 @@ bool IsCommand(const RemedyStep& step, const char* first, const char* second) {
          step.words(1) == second;
 }
 
+// "disk add PATH" without a server, or "disk ID replace PATH": they format a drive of their host.
+bool TakesDrive(const RemedyStep& step) {
+  const auto has = [&step](const char* word) { return std::ranges::count(step.words(), word) > 0; };
+  return step.action() == Do::STORPOOLCTL && FirstWord(step) == "disk" && !has("server") &&
+         (IsCommand(step, "disk", "add") || has("replace"));
+}
+
 // Of the daemons, rather than an option of a request.
 bool IsSetting(const RemedyStep& step) { return FirstWord(step).starts_with("STORPOOL_"); }
 
@@ -72,7 +79,8 @@ Lines ForClusterRun(const RemedyStep& step, const std::string& directory) {
   const std::string start = "storpoolctl cluster run" + option;
   switch (step.action()) {
     case Do::STORPOOLCTL:
-      if (IsCommand(step, "cluster", "renumber")) return Line(CommandOf(step) + option);
+      if (IsCommand(step, "cluster", "renumber") || TakesDrive(step))
+        return Line(CommandOf(step) + option);
       return directory.empty() ? ForSystemd(step) : Line(CommandOf(step));
     case Do::START:
       return Line(start);
@@ -181,6 +189,13 @@ Lines ForLibrary(const RemedyStep& step) {
   const std::string option = FirstWord(step);
   switch (step.action()) {
     case Do::STORPOOLCTL:
+      if (TakesDrive(step)) {
+        return Line(
+            absl::StrCat("# let the program that embeds it call ",
+                         IsCommand(step, "disk", "add")
+                             ? "AddDisk with the drive"
+                             : "ReplaceDiskAndWait with disk " + step.words(1) + " and the drive"));
+      }
       if (!IsCommand(step, "cluster", "renumber")) return Line(CommandOf(step));
       return std::vector<std::string>{
           CommandOf(step) + " directory DIRECTORY",

@@ -187,6 +187,15 @@ class PodsTest(unittest.TestCase):
         self.start(pod)
         self.assertEqual(self.ask("host list")[0]["disks"], [kept, 150])
 
+    def test_one_command_in_the_pod_replaces_a_disk(self):
+        pod, others = self.pods[0], f"\\nnode2 drives=512M\\n{THIRD}"
+        pod.edits = {others: ""}
+        self.start(pod)
+        added = self.ask(f"disk 101 replace {pod.status / 'new'} size 512M")["id"]
+        pod.kill()
+        self.start(pod)
+        self.assertEqual(self.ask("host list")[0]["disks"], [added])
+
     @only_if_long
     def test_any_order_makes_one_cluster(self):
         for order in (None, *itertools.permutations(range(3))):

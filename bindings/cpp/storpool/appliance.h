@@ -68,6 +68,13 @@ struct ApplianceOptions {
   uint64_t memory = 0;
 };
 
+struct ReplaceOptions {
+  bool force = false;    // gives up an old disk that is out even if no other copy of its data is up
+  bool dry_run = false;  // only checks
+  // Called during a drain; must not throw. False ends the wait with kBusy, but not the drain.
+  std::function<bool(uint64_t bytes_left)> on_progress = nullptr;
+};
+
 // Where an exported volume is; empty for a protocol that is not served.
 struct ExportedVolume {
   std::string volume, nbd_uri, iscsi_target, vhost_socket;
@@ -179,6 +186,19 @@ class Appliance {
   Result<uint32_t> ReplaceDisk(uint32_t old_disk, const DiskPath& drive) const {
     const sp_drive value = ToC(drive);
     return detail::Fetch<uint32_t>(sp_appliance_replace_drive, handle_.get(), old_disk, &value);
+  }
+  // The same, but waits until the old disk is empty, and forgets it. Refused beforehand if that
+  // disk cannot be drained, or is out with the last copy of anything. It can be repeated.
+  Result<uint32_t> ReplaceDiskAndWait(uint32_t old_disk, const DiskPath& drive,
+                                      ReplaceOptions options = {}) const {
+    const sp_drive value = ToC(drive);
+    const auto tell = [](void* user, uint64_t bytes_left) noexcept -> int {
+      const auto& on_progress = static_cast<ReplaceOptions*>(user)->on_progress;
+      return !on_progress || on_progress(bytes_left);
+    };
+    const sp_replace_options how = {options.force, options.dry_run, tell, &options};
+    return detail::Fetch<uint32_t>(sp_appliance_replace_drive_wait, handle_.get(), old_disk, &value,
+                                   &how);
   }
 
   // Adds a location or changes its settings, unless it cannot be read with them. From now on, also
