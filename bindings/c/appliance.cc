@@ -35,7 +35,7 @@ struct sp_appliance {
   storpool::capi::HostLog log;
   storpool::appliance::ApplianceOptions options;
   storpool::host::HostSetupOptions setup;
-  std::string port, memory;
+  std::string port, memory, force;
   std::unique_ptr<Running> running;
 };
 
@@ -90,6 +90,10 @@ int Start(sp_appliance* appliance, const char* directory, const Opener& open) {
   }
   if (!appliance->memory.empty() && !absl::SimpleAtoi(appliance->memory, &options.memory_bytes)) {
     return Report(SP_EINVAL, "memory is not a number of bytes: " + appliance->memory);
+  }
+  appliance->setup.force = appliance->force == "yes";
+  if (!appliance->setup.force && !appliance->force.empty() && appliance->force != "no") {
+    return Report(SP_EINVAL, "force is yes or no, not " + appliance->force);
   }
   if (options.disk_key.empty() && !options.recovery_key.empty()) {
     return Report(SP_EINVAL, "a recovery key needs a disk key");
@@ -154,6 +158,8 @@ int sp_appliance_set(sp_appliance* appliance, const char* key, const char* value
       {"hostname", &appliance->setup.name},
       {"rack", &appliance->setup.rack},
       {"site", &appliance->setup.site},
+      {"replace", &appliance->setup.replaces},
+      {"force", &appliance->force},
       {"address", &appliance->setup.address},
       {"port", &appliance->port}};
   const auto found = settings.find(Text(key));

@@ -30,15 +30,17 @@ sp_appliance* sp_appliance_new(void);
  *     vhost       a directory in which exported volumes have vhost-user-blk sockets.
  *     metrics     "host:port" of the dashboard and of /metrics, on hosts that run metadata.
  *     disk_key    encrypts the disks that are formatted: a file, which the first start creates if
- * it is missing, "credential:NAME" or "command:PROGRAM". Keep it off the disks. recovery_key
- * likewise a second key of each disk, which is not created. Give it at the first start and then
- * remove it from the machine; given again, it replaces a lost key. memory      bytes for the index
- * caches of all disks, at least 64 MiB for each. Default: 256 MiB for each. A disk needs 24 MiB
- * more for each TiB.
+ *                 it is missing, "credential:NAME" or "command:PROGRAM". Keep it off the disks.
+ *     recovery_key  likewise a second key of each disk, which is not created. Give it at the first
+ *                 start and then remove it from the machine; given again, it replaces a lost key.
+ *     memory      bytes for the index caches of all disks, at least 64 MiB for each. Default:
+ *                 256 MiB for each. A disk needs 24 MiB more for each TiB.
  *
  * For sp_appliance_create_cluster() and sp_appliance_join_cluster(), which ignore "admin":
  *
  *     cluster_name, hostname, site, rack, address, port   as for "storpoolctl cluster create"
+ *     replace     a lost host whose place a join takes, as for "storpoolctl cluster join"
+ *     force       "yes": even if only that host's missing disks have some current data
  *
  * The name of a new cluster is random unless it is set. It is part of iSCSI target names, so one
  * that is set must be unique among all clusters that an initiator sees.

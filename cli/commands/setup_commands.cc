@@ -12,6 +12,7 @@
 #include "absl/strings/str_join.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/execute.h"
+#include "cli/commands/setup_parameters.h"
 #include "lib/api/join_token.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
@@ -148,8 +149,9 @@ void DescribeRestrictedHost(const std::string& name, const embed::ClusterFile& f
 
 // For a host whose client is started by other means.
 absl::StatusOr<Output> JoinWithFile(Session& session, const Arguments& arguments) {
-  for (const char* word : {"disks", "witness", "address", "erase", "encrypt", "diskKey",
-                           "recoveryKey", "size", "port", "directory", "noRestart"}) {
+  for (const char* word :
+       {"disks", "witness", "address", "erase", "encrypt", "diskKey", "recoveryKey", "size", "port",
+        "directory", "noRestart", "replace", "force"}) {
     if (arguments.Has(word))
       return UsageError(absl::StrCat("'file' only writes that file; omit '", word, "'"));
   }
@@ -235,6 +237,8 @@ absl::StatusOr<Output> CreateOrJoin(Session& session, const Arguments& arguments
     options.disks.push_back({disk.text, arguments.Number("size")});
   }
   options.erase = arguments.Has("erase");
+  options.replaces = arguments.Text("replace");
+  options.force = arguments.Has("force");
   options.encrypts = arguments.Has("encrypt");
   options.disk_key = embed::AbsoluteKeySource(arguments.Text("diskKey"));
   options.recovery_key = arguments.Text("recoveryKey");
@@ -253,6 +257,12 @@ absl::StatusOr<Output> CreateOrJoin(Session& session, const Arguments& arguments
     DescribeRestrictedHost(config.name, config.cluster, had_secret, work.output);
   } else {
     SP_RETURN_IF_ERROR(DescribeNewHost(layout, config, !options.token, work.output));
+    if (!options.replaces.empty() && !config.disks.empty()) {
+      work.output.text +=
+          options.force ? "'storpoolctl explain' names the volumes that need 'recover'.\n" : "";
+      work.output.text +=
+          "Its copies catch up in the background:\n  storpoolctl volume status --watch\n";
+    }
   }
   return work.Finish(config);
 }
@@ -319,103 +329,6 @@ absl::StatusOr<Output> LeaveHost(Session&, const Arguments& arguments,
                          : absl::StrCat("OK\nthe disks are unchanged; the configuration, with its "
                                         "credentials, is now in ",
                                         *archive, "\n"));
-}
-
-Parameter HostDirectoryParameter() {
-  return {.word = "directory",
-          .value = "DIR",
-          .kind = Kind::kPath,
-          .help =
-              "Keeps the host's files there instead of in /etc and /var/lib/storpool. Needs "
-              "neither root nor systemd."};
-}
-
-Parameter NoRestartParameter() {
-  return {.word = "noRestart",
-          .kind = Kind::kFlag,
-          .help = "In the foreground: leaves a failed daemon stopped, for failure drills."};
-}
-
-Parameter ClusterNameParameter() {
-  return {.word = "name",
-          .value = "LOCATION.CLUSTER",
-          .help = "The cluster's name; default: local.one."};
-}
-
-Parameter WitnessParameter() {
-  return {.word = "witness",
-          .kind = Kind::kFlag,
-          .help =
-              "Instead of disks: only votes in metadata, so that two hosts or two sites can fail "
-              "over. Never restore it from an image: join a new one."};
-}
-
-Parameter HostFileParameter() {
-  return {.word = "file",
-          .value = "PATH",
-          .kind = Kind::kPath,
-          .help =
-              "For a restricted host that you configure yourself: only writes the file for "
-              "storpool_client --cluster."};
-}
-
-std::vector<Parameter> SetupParameters(bool creates) {
-  std::vector<Parameter> parameters = {
-      {.word = "disks",
-       .value = "PATH",
-       .kind = Kind::kPath,
-       .help = "The drives or files to format and use.",
-       .required = creates,
-       .repeated = true},
-      {.word = "rack",
-       .value = "RACK",
-       .help = "The host's failure domain; default: the host alone."},
-      {.word = "site",
-       .value = "SITE",
-       .help = "The room or zone of the host, above racks; see help sites."},
-      {.word = "address",
-       .value = "IP",
-       .help =
-           creates
-               ? "The host's address in the storage network; default: that of its default route."
-               : "The host's address in the storage network; default: the one that reaches the "
-                 "cluster."},
-      {.word = "hostname",
-       .value = "HOSTNAME",
-       .help = "The host's name in the cluster; default: the system's."},
-      {.word = "erase", .kind = Kind::kFlag, .help = "Formats disks even if they hold data."},
-      {.word = "encrypt",
-       .kind = Kind::kFlag,
-       .help = "Encrypts the disks, with a new key in the file disk-key beside the cluster file. "
-               "Hosts that join an encrypted cluster do so anyway."},
-      {.word = "diskKey",
-       .value = "SOURCE",
-       .kind = Kind::kPath,
-       .help = "Encrypts the disks with this key: a file, credential:NAME or command:PROGRAM."},
-      {.word = "recoveryKey",
-       .value = "SOURCE",
-       .kind = Kind::kPath,
-       .help =
-           creates
-               ? "A second key that opens these disks and all later ones; see disk key generate."
-               : "Opens the disks of a reinstalled host whose key is lost. New disks get it "
-                 "instead of the cluster's."},
-      {.word = "size",
-       .value = "SIZE",
-       .kind = Kind::kSize,
-       .help = "Creates the disks that do not exist as files of this size."},
-      {.word = "port",
-       .value = "PORT",
-       .kind = Kind::kNumber,
-       .help = "The first of the eleven ports that the host may use; default: 7480.",
-       .min = 1,
-       .max = host::kHostPortMax},
-      HostDirectoryParameter(),
-      NoRestartParameter(),
-  };
-  parameters.insert(parameters.begin() + 1, creates ? ClusterNameParameter() : WitnessParameter());
-  if (!creates) parameters.push_back(HostFileParameter());
-  return parameters;
 }
 
 }  // namespace

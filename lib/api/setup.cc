@@ -11,6 +11,7 @@
 #include "lib/api/join_support.h"
 #include "lib/api/join_token.h"
 #include "lib/base/check.h"
+#include "lib/health/disk_health.h"
 #include "lib/health/findings.h"
 #include "lib/health/metadata_health.h"
 #include "lib/health/metadata_roles.h"
@@ -54,6 +55,34 @@ bool WillRetireOne(const metadata::Leader& leader, MetadataStatusAnswer status) 
     member.set_lacks_majority(false);
   }
   return !health::HostToRetire({leader, status}).empty();
+}
+
+// `planned` is the record of the host that takes its place.
+absl::Status CheckIsLost(const metadata::State& state, const HostInfo& lost, const Host& planned,
+                         bool force) {
+  const std::string& name = lost.host().name();
+  const auto is_up = [&state](uint32_t node) { return state.FindNode(node)->up(); };
+  if (lost.status() != HostInfo::DOWN || std::ranges::any_of(lost.nodes(), is_up)) {
+    return remedy::Advise(
+        metadata::Busy("host " + name + " still answers"),
+        "switch it off, and wait until 'host list' shows it as down; or join under another name "
+        "without 'replace', and then run '{command}'",
+        {{"storpoolctl host $0 remove", name}});
+  }
+  const std::set<uint32_t> kept(planned.enrollment().disks().begin(),
+                                planned.enrollment().disks().end());
+  std::vector<uint32_t> needed;
+  for (const uint32_t disk : lost.disks()) {
+    if (!kept.contains(disk) && health::ChainsOnlyOn(disk, state, kept) > 0) needed.push_back(disk);
+  }
+  if (needed.empty() || force) return absl::OkStatus();
+  return remedy::Advise(
+      metadata::Busy(absl::StrCat("some data has no current copy that is up, except on ",
+                                  needed.size() == 1 ? "disk " : "disks ",
+                                  absl::StrJoin(needed, ", "), " of host ", name)),
+      "'{command}' names the volumes; add those drives to this host's disks, or bring back the "
+      "other copies, or {} to give that data up",
+      {{"storpoolctl whatIf host $0", name}, {remedy::Do::SET_OPTION, {"force"}}});
 }
 
 }  // namespace
@@ -116,6 +145,12 @@ void Admin::Call(const HostEnrollRequest& request, Done<HostEnrollAnswer> done) 
   if (!known.ok()) return done(known);
   const absl::StatusOr<Host> planned = metadata::PlanEnrollment(state().records(), request);
   if (!planned.ok()) return done(planned.status());
+  if (metadata::ReplacedHost(state().records(), request) != nullptr) {
+    const absl::StatusOr<HostInfo> lost = InfoOfHost(request.replaces());
+    const absl::Status checked =
+        lost.ok() ? CheckIsLost(state(), *lost, *planned, request.force()) : lost.status();
+    if (!checked.ok()) return done(checked);
+  }
   if (request.ports_size() > (request.dry_run() && self_.join_support ? kProbedPortsMax : 0)) {
     return done(metadata::InvalidParam(
         absl::StrCat("only a dry run checks ports, and at most ", kProbedPortsMax)));

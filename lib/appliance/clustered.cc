@@ -57,6 +57,11 @@ class Clustered final : public Appliance, private host::HostDaemons {
       setup.recovery_key = options_.recovery_key;
       if (!setup.token && setup.cluster_name.empty()) setup.cluster_name = DrawClusterName();
     }
+    // By now another host may have that name.
+    if (host::PathExists(layout_.activated())) {
+      setup.replaces.clear();
+      setup.force = false;
+    }
     setup.front_ends = setup.may_be_restricted = false;
     setup.on_step = [this](const std::string& step) { Log(env::LogLevel::kInfo, step); };
     setup.on_warning = [this](const std::string& text) { Log(env::LogLevel::kWarning, text); };

@@ -89,10 +89,12 @@ std::string FaultSetOfDisk(uint32_t disk, const metadata::State& state,
                               .site = sites.OfNode(node->id())});
 }
 
-uint32_t ChainsOnlyOn(uint32_t disk, const metadata::State& state) {
+uint32_t ChainsOnlyOn(uint32_t disk, const metadata::State& state,
+                      const std::set<uint32_t>& about_to_return) {
   const auto is_up = [&](uint32_t id) {
     const metadata::DiskRecord* record = state.FindDisk(id);
-    return record != nullptr && record->disk().state() == Disk::UP;
+    return about_to_return.contains(id) ||
+           (record != nullptr && record->disk().state() == Disk::UP);
   };
   uint32_t count = 0;
   for (const auto& [raw, chain] : state.chains()) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -31,7 +32,9 @@ std::string FaultSetOfDisk(uint32_t disk, const metadata::State& state,
                            const metadata::Sites& sites);
 
 // Chains that no disk but this serves and is up: without it nobody has what they hold.
-uint32_t ChainsOnlyOn(uint32_t disk, const metadata::State& state);
+// Disks that are `about_to_return` count as up.
+uint32_t ChainsOnlyOn(uint32_t disk, const metadata::State& state,
+                      const std::set<uint32_t>& about_to_return = {});
 
 // Whether one command gives the node a blank drive: on an installed host, or in an appliance.
 bool TakesBlankDrives(uint32_t node, const metadata::State& state);

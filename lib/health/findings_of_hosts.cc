@@ -8,6 +8,8 @@
 #include "absl/strings/str_join.h"
 #include "lib/health/hosts.h"
 #include "lib/metadata/state/chains/maintenance.h"
+#include "lib/metadata/state/cluster/enrollment.h"
+#include "lib/metadata/state/cluster/hosts.h"
 
 namespace storpool::health {
 namespace {
@@ -21,6 +23,15 @@ std::string HostToRemedy(const Finding& finding) {
 
 bool IsOfCut(const Finding& node) {
   return node.remedies(0).steps(0).action() == Do::REPAIR_NETWORK;
+}
+
+// By a command. Pods and appliances join by themselves.
+bool MayBeReplaced(const metadata::State& state, const std::string& name, uint32_t id) {
+  const Host* host = metadata::FindHost(state.records(), name);
+  const Node* node = state.FindNode(id);
+  return state.cluster_level() >= metadata::kReplacementLevel && host != nullptr &&
+         host->has_enrollment() && node != nullptr && !remedy::IsPod(node->runner()) &&
+         node->runner().kind() != Runner::LIBRARY;
 }
 
 // `node` is its "node-down"; `secret` its "secret-missed", or nullptr.
@@ -55,6 +66,11 @@ Finding HostDown(const Machines& machines, const Finding& node, const Finding* s
               subject)
       .Remedy("if its address has changed", {"storpoolctl cluster renumber"}, subject)
       .Remedy("if it is permanently lost", {{"storpoolctl host $0 remove", name}});
+  if (MayBeReplaced(machines.leader().state(), name, id)) {
+    draft.Remedy("or get a token, and join in its place on a new machine",
+                 {"storpoolctl cluster token",
+                  {"storpoolctl cluster join TOKEN replace $0 disks PATH", name}});
+  }
   Finding finding = made.all().front();
   finding.set_host(name);
   for (Finding::Remedy& remedy : *finding.mutable_remedies()) machines.Render(remedy);

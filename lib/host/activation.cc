@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
+#include "lib/host/lost_host.h"
 
 namespace storpool::host {
 namespace {
@@ -161,7 +162,7 @@ absl::Status Activation::SetAddress(const std::string& address) {
   return admin_->Ask(request).status();
 }
 
-absl::Status Activation::PlaceDisks() {
+absl::Status Activation::PlaceDisks(const Replacing& replacing) {
   const auto serves_here = [this](const DiskInfo& info) {
     return info.disk().node() == config_.id && info.disk().state() == Disk::UP;
   };
@@ -172,7 +173,26 @@ absl::Status Activation::PlaceDisks() {
   const auto hosts =
       Await<HostListRequest>("the hosts", [](const HostListAnswer&) { return true; });
   if (!hosts.ok()) return hosts.status();
-  SP_RETURN_IF_ERROR(PlaceInGroups(*admin_, GroupsForNode(*list, *hosts, config_.id)));
+  std::vector<uint32_t> lost;
+  for (const HostInfo& info : hosts->hosts()) {
+    if (info.host().name() == config_.name) lost = LostDisksOf(*list, info.host().enrollment());
+  }
+  const DisksByGroup inherited = GroupsOfLostDisks(*list, config_.id, lost, replacing.resumes);
+  const auto has_inherited = [&inherited](uint32_t disk) {
+    return std::ranges::any_of(inherited, [disk](const auto& group) {
+      return std::ranges::count(group.second, disk) > 0;
+    });
+  };
+  SP_RETURN_IF_ERROR(PlaceInGroups(*admin_, inherited));
+  SP_RETURN_IF_ERROR(
+      PlaceInGroups(*admin_, GroupsForNode(*list, *hosts, config_.id), has_inherited));
+  for (const uint32_t disk : lost) {
+    DiskForgetRequest forget;
+    forget.set_disk(disk);
+    forget.set_force(replacing.force);
+    const absl::Status forgotten = admin_->Ask(forget).status();
+    if (replacing.is_asked) SP_RETURN_IF_ERROR(forgotten);
+  }
   const auto is_settled = [](const StandbyStatusAnswer& answer) { return !answer.placing(); };
   return Await<StandbyStatusRequest>("the default template", is_settled).status();
 }

@@ -38,7 +38,13 @@ class Activation {
   absl::Status SetRack(const std::string& rack);
   absl::Status SetSite(const std::string& site);
   absl::Status SetAddress(const std::string& address);
-  absl::Status PlaceDisks();
+  struct Replacing {
+    bool is_asked = false;  // otherwise a lost disk that is still needed just stays
+    bool force = false;
+    bool resumes = false;  // an interrupted join
+  };
+  // Also forgets the disks of a host that this one has replaced.
+  absl::Status PlaceDisks(const Replacing& replacing);
   absl::Status AwaitMetadata();
 
  private:

@@ -5,14 +5,17 @@
 #include <netinet/in.h>
 
 #include <cerrno>
+#include <chrono>
 #include <cstring>
 #include <fstream>
 #include <sstream>
+#include <thread>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/env/posix/host.h"
 #include "lib/env/posix/socket_address.h"
 #include "lib/remedy/refusal.h"
@@ -20,6 +23,9 @@
 
 namespace storpool::host {
 namespace {
+
+constexpr int64_t kRestartMs = 8000, kGrowthMs = 60'000;
+constexpr std::chrono::milliseconds kProbePause{500};
 
 std::string DefaultRouteInterface() {
   std::ifstream routes("/proc/net/route");
@@ -59,6 +65,26 @@ std::string SourceAddressFor(const std::string& peer) {
   const env::Descriptor probe(socket(to->storage.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
   if (probe.fd() < 0 || connect(probe.fd(), to->raw(), to->size_bytes) != 0) return "";
   return env::HostOf(env::SocketAddress::Local(probe.fd()).ToString());
+}
+
+std::vector<std::string> PortsOfCluster(const ServiceListAnswer& services,
+                                        const MetadataStatusAnswer& metadata, bool needs_etcd) {
+  std::vector<std::string> addresses;
+  for (const Service& service : services.services()) {
+    if (service.up() && service.kind() == "server") addresses.push_back(service.address());
+  }
+  for (const MetadataStatusAnswer::Daemon& daemon : metadata.daemons()) {
+    if (daemon.runs()) addresses.push_back(daemon.address());
+  }
+  for (const MetadataStatusAnswer::EtcdMember& member : metadata.etcd()) {
+    const std::string& address = member.address();
+    int port = 0;
+    if (needs_etcd && member.answers() &&
+        absl::SimpleAtoi(address.substr(address.rfind(':') + 1), &port)) {
+      addresses.insert(addresses.end(), {address, Endpoint(env::HostOf(address), port + 1)});
+    }
+  }
+  return addresses;
 }
 
 }  // namespace
@@ -116,25 +142,19 @@ absl::StatusOr<std::vector<std::unique_ptr<env::Descriptor>>> OccupyPorts(
   return listeners;
 }
 
-absl::Status CheckReachesCluster(const ServiceListAnswer& services,
-                                 const MetadataStatusAnswer& metadata, bool needs_etcd) {
-  std::vector<std::string> addresses;
-  for (const Service& service : services.services()) {
-    if (service.up() && service.kind() == "server") addresses.push_back(service.address());
+// A daemon is listed a moment before it listens, and for some seconds after it has ended. Both
+// happen while metadata takes in the host that joined last.
+absl::Status CheckReachesCluster(rpc::AdminClient& admin, bool needs_etcd) {
+  const rpc::Deadline usual = rpc::DeadlineIn(kRestartMs), longest = rpc::DeadlineIn(kGrowthMs);
+  for (;; std::this_thread::sleep_for(kProbePause)) {
+    SP_ASSIGN_OR_RETURN(const ServiceListAnswer services, admin.Ask(ServiceListRequest()));
+    SP_ASSIGN_OR_RETURN(const MetadataStatusAnswer metadata, admin.Ask(MetadataStatusRequest()));
+    const std::vector<std::string> blocked =
+        server::FindUnreachable(PortsOfCluster(services, metadata, needs_etcd));
+    if (blocked.empty()) return absl::OkStatus();
+    const bool grows = admin.Ask(StandbyStatusRequest()).value_or(StandbyStatusAnswer()).growing();
+    if (rpc::LeftUntil(grows ? longest : usual) == Duration()) return BlockedError(blocked);
   }
-  for (const MetadataStatusAnswer::Daemon& daemon : metadata.daemons()) {
-    if (daemon.runs()) addresses.push_back(daemon.address());
-  }
-  for (const MetadataStatusAnswer::EtcdMember& member : metadata.etcd()) {
-    const std::string& address = member.address();
-    int port = 0;
-    if (needs_etcd && member.answers() &&
-        absl::SimpleAtoi(address.substr(address.rfind(':') + 1), &port)) {
-      addresses.insert(addresses.end(), {address, Endpoint(env::HostOf(address), port + 1)});
-    }
-  }
-  const std::vector<std::string> blocked = server::FindUnreachable(addresses);
-  return blocked.empty() ? absl::OkStatus() : BlockedError(blocked);
 }
 
 absl::Status BlockedError(const std::vector<std::string>& addresses) {

@@ -9,7 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "lib/env/posix/descriptor.h"
-#include "storpool/v1/admin.pb.h"
+#include "lib/rpc/admin_client.h"
 
 namespace storpool::host {
 
@@ -24,9 +24,9 @@ absl::StatusOr<std::string> ChooseAddress(const std::string& given, const std::s
 absl::StatusOr<std::vector<std::unique_ptr<env::Descriptor>>> OccupyPorts(
     const std::vector<std::string>& addresses);
 
-// Fails unless this host reaches every running daemon that it will talk to.
-absl::Status CheckReachesCluster(const ServiceListAnswer& services,
-                                 const MetadataStatusAnswer& metadata, bool needs_etcd);
+// Fails unless this host reaches every running daemon that it will talk to. Waits for those that
+// are only starting.
+absl::Status CheckReachesCluster(rpc::AdminClient& admin, bool needs_etcd);
 absl::Status BlockedError(const std::vector<std::string>& addresses);
 
 }  // namespace storpool::host

@@ -21,6 +21,7 @@
 #include "lib/host/issuer.h"
 #include "lib/host/leave.h"
 #include "lib/host/network.h"
+#include "lib/host/lost_host.h"
 #include "lib/metadata/state/cluster/enrollment.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/model/cluster_level.h"
@@ -63,6 +64,12 @@ class Planner {
       return absl::InvalidArgumentError(
           "a witness has no disks; omit 'disks', or omit 'witness' to store data");
     }
+    if (options_.force && options_.replaces.empty()) {
+      return absl::InvalidArgumentError("'force' is only for a join with 'replace'; omit it");
+    }
+    if (!options_.replaces.empty() && !options_.token) {
+      return absl::InvalidArgumentError("a new cluster has no host to replace; omit 'replace'");
+    }
     if (options_.token) {
       absl::StatusOr<JoinToken> token = api::ParseJoinToken(*options_.token);
       if (!token.ok()) return token.status();
@@ -99,6 +106,11 @@ class Planner {
       return NeedsSecret();
     if (options_.encrypts || !options_.disk_key.empty() || !options_.recovery_key.empty()) {
       return absl::InvalidArgumentError("a restricted host has no disks to encrypt");
+    }
+    if (!options_.replaces.empty()) {
+      return remedy::Advise(absl::InvalidArgumentError("a restricted host replaces no other"),
+                            "omit 'replace', and join with the token of '{command}'",
+                            {{"storpoolctl host $0 rekey", options_.replaces}});
     }
     const std::string& rekeyed = token.claim().restriction().host();
     const std::string& name = plan_.is_member ? config_.name : options_.name;
@@ -169,6 +181,10 @@ class Planner {
     if (options_.witness != config_.witness) {
       return InAnotherCluster(config_.cluster.name +
                               (config_.witness ? ", as its witness" : ", but not as its witness"));
+    }
+    if (!options_.replaces.empty() && PathExists(layout_.activated())) {
+      SP_RETURN_IF_ERROR(
+          CheckHasReplaced(*ConnectAsHost(layout_, config_), config_, options_.replaces));
     }
     SP_RETURN_IF_ERROR(CheckHasKeys(config_, options_));
     for (const embed::HostDrive& disk : options_.disks) {
@@ -264,8 +280,8 @@ class Planner {
   }
 
   // A reinstalled host proves who it is by its drives. Returns the address that it had.
-  absl::StatusOr<std::string> FindFormerAddress(rpc::AdminClient& admin) {
-    SP_ASSIGN_OR_RETURN(const HostListAnswer list, admin.Ask(HostListRequest()));
+  absl::StatusOr<std::string> FindFormerAddress(rpc::AdminClient& admin,
+                                                const HostListAnswer& list) {
     for (const HostInfo& info : list.hosts()) {
       const std::string& address = info.host().enrollment().address();
       const auto is_its = [&info](const HostDisk& disk) {
@@ -369,8 +385,6 @@ class Planner {
 
   absl::Status AskCluster() {
     const auto admin = ConnectAsHost(layout_, config_);
-    const auto services = admin->Ask(ServiceListRequest());
-    if (!services.ok()) return services.status();
     const auto metadata = admin->Ask(MetadataStatusRequest());
     if (!metadata.ok()) return metadata.status();
     const bool needs_etcd = metadata->etcd_is_own() && runs_metadata();
@@ -381,7 +395,13 @@ class Planner {
                                 env::ParseEtcdVersion);
     }
     if (oldest) SP_RETURN_IF_ERROR(env::CheckEtcdCanJoin(*oldest));
-    SP_ASSIGN_OR_RETURN(const std::string former_address, FindFormerAddress(*admin));
+    SP_ASSIGN_OR_RETURN(const HostListAnswer hosts, admin->Ask(HostListRequest()));
+    SP_ASSIGN_OR_RETURN(const HostInfo lost,
+                        PlanReplacement(*admin, hosts, options_, plan_.enroll));
+    SP_ASSIGN_OR_RETURN(const std::string former_address,
+                        lost.has_host()
+                            ? absl::StatusOr<std::string>(lost.host().enrollment().address())
+                            : FindFormerAddress(*admin, hosts));
     for (const MetadataStatusAnswer::Daemon& daemon : metadata->daemons()) {
       if (daemon.address() == former_address) plan_.lost_daemon = daemon.name();
       const std::string& address =
@@ -393,10 +413,17 @@ class Planner {
     trial.set_moves(plan_.moves);
     // A refusal says more than that the host to be replaced cannot be reached.
     SP_RETURN_IF_ERROR(admin->Ask(trial).status());
-    SP_RETURN_IF_ERROR(CheckReachesCluster(*services, *metadata, needs_etcd));
+    if (lost.has_host() && former_address != config_.address)
+      SP_RETURN_IF_ERROR(CheckIsSilent(lost.host()));
+    SP_RETURN_IF_ERROR(CheckReachesCluster(*admin, needs_etcd));
     trial.mutable_ports()->Add(cluster_ports_.begin(), cluster_ports_.end());
     const auto answer = admin->Ask(trial);
     if (!answer.ok()) return answer.status();
+    plan_.replaced = lost.host().name();
+    for (const uint32_t disk : lost.disks()) {
+      if (std::ranges::count(answer->enrollment().disks(), disk) == 0)
+        plan_.lost_disks.push_back(disk);
+    }
     return TakeEnrollment(answer->enrollment(), options_.erase, plan_);
   }
 

@@ -25,10 +25,12 @@ struct HostPlan {
   std::vector<HostDisk> disks;
   std::vector<uint32_t> disk_ids;  // that they are to have
   HostEnrollRequest enroll;
-  std::string lost_daemon;    // the metadata daemon that this host had before it was reinstalled
-  bool moves = false;         // it had another address then
-  std::string recovery_key;   // the source for its disks; empty: none
-  DiskProtection protection;  // of a new cluster
+  std::string lost_daemon;  // the metadata daemon that this host had before it was reinstalled
+  bool moves = false;       // it had another address then
+  std::string replaced;     // the lost host whose place it takes
+  std::vector<uint32_t> lost_disks;    // of that host, and not among `disks`
+  std::string recovery_key;            // the source for its disks; empty: none
+  DiskProtection protection;           // of a new cluster
   std::optional<Admission> admission;  // of a restricted host that gets a new file
   std::vector<std::string> warnings;   // where the host falls short of the cluster's protection
 };

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/embed/disks/disk_key.h"
@@ -37,6 +38,13 @@ std::string DescribeFormatting(const HostDisk& disk, uint32_t id, const HostPlan
   return absl::StrCat("Format ", disk.path,
                       plan.config.disk_key.empty() ? " as disk " : " as encrypted disk ", id,
                       disk.verdict.is_blank() ? "" : ", although it " + disk.verdict.Describe());
+}
+
+std::string DescribePlacing(const std::vector<uint32_t>& lost) {
+  if (lost.empty()) return "Add the disks to placement groups and the default template";
+  return absl::StrCat("Add the disks to the placement groups of the lost ",
+                      lost.size() == 1 ? "disk " : "disks ", absl::StrJoin(lost, ", "),
+                      ", and forget ", lost.size() == 1 ? "it" : "them");
 }
 
 class Setup {
@@ -108,10 +116,13 @@ class Setup {
     const std::string who = absl::StrCat(
         config.name, " (", plan_.ip, options_.site.empty() ? "" : ", site ", options_.site,
         options_.rack.empty() ? "" : ", rack ", options_.rack, options_.witness ? ", witness" : "",
-        plan_.admission ? ", restricted" : "", ")");
+        plan_.admission ? ", restricted" : "", ")",
+        plan_.replaced.empty() ? "" : ", in place of the lost host ", plan_.replaced);
+    const std::string former =
+        plan_.replaced.empty() ? "this host's former installation" : "the lost host";
     // First, because only the former address leads to it.
     if (!plan_.lost_daemon.empty()) {
-      SP_RETURN_IF_ERROR(Step("Remove the metadata daemon of this host's former installation", [&] {
+      SP_RETURN_IF_ERROR(Step("Remove the metadata daemon of " + former, [&] {
         MetadataRemoveRequest request;
         request.set_daemon(plan_.lost_daemon);
         return ConnectAsHost(layout_, config)->Ask(request).status();
@@ -233,10 +244,13 @@ class Setup {
                               [&] { return activation.SetSite(options_.site); }));
     }
     if (!is_new || !config.runs_metadata()) return absl::OkStatus();
-    SP_RETURN_IF_ERROR(Step(config.witness
-                                ? "Fit the default template to the hosts"
-                                : "Add the disks to placement groups and the default template",
-                            [&] { return activation.PlaceDisks(); }));
+    const Activation::Replacing replacing = {
+        .is_asked = !options_.replaces.empty() || !plan_.enroll.replaces().empty(),
+        .force = options_.force,
+        .resumes = plan_.is_member};
+    SP_RETURN_IF_ERROR(Step(config.witness ? "Fit the default template to the hosts"
+                                           : DescribePlacing(plan_.lost_disks),
+                            [&] { return activation.PlaceDisks(replacing); }));
     if (options_.token) {
       SP_RETURN_IF_ERROR(Step("Put metadata on three hosts, if there are three",
                               [&] { return activation.AwaitMetadata(); }));

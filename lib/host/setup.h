@@ -47,6 +47,11 @@ struct HostSetupOptions {
   std::string site = "";
   bool witness = false;  // it joins without disks, to vote in metadata
   bool may_be_restricted = true;
+  // A lost host whose place this one takes. Its disks that are not among `disks` are given up; with
+  // `force` even if they alone have some current data. A host that is down and being removed is
+  // replaced anyway if this one has its name or its address.
+  std::string replaces = "";
+  bool force = false;
 };
 
 absl::StatusOr<HostConfig> SetUpHost(const HostLayout& layout, const HostSetupOptions& options,

@@ -130,6 +130,11 @@ std::string OptionInChart(const RemedyStep& step) {
   if (IsSetting(step)) return "the chart's value settings." + option;
   if (option == "port") return "set cluster.port";
   if (option == "hostname") return "rename the node";
+  // A pod takes the place of a lost host once that is being removed, and never forces.
+  if (option == "replace" && step.words_size() > 1) {
+    return "run 'storpoolctl host " + ShellWord(step.words(1)) + " remove force noWait'";
+  }
+  if (option == "force") return "run 'storpoolctl disk ID forget force yes' for each";
   if (option == "disks") return "correct cluster.nodes, or the node's annotation";
   if (option != "erase" || step.words_size() < 3)
     return "set this node's " + option + " in cluster.nodes";

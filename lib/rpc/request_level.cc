@@ -32,6 +32,8 @@ constexpr std::pair<std::string_view, NeededLevel> kNewerFields[] = {
     {"storpool.VolumeUpdateRequest.cancel_move", {5, "cancelMove"}},
     {"storpool.VolumeUpdateRequest.discard_writes", {5, "discardWrites"}},
     {"storpool.ClusterSettings.shared_metadata_budget_bytes", {6, "sharedMetadataBudget"}},
+    {"storpool.HostEnrollRequest.force", {6, "replace"}},
+    {"storpool.HostEnrollRequest.replaces", {6, "replace"}},
     {"storpool.ProjectSettings.metadata_budget_bytes", {6, "metadataBudget"}},
     {"storpool.RollbackConfirmRequest.keep_this_side", {6, "metadata keep"}},
 };

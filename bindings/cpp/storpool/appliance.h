@@ -98,6 +98,8 @@ struct HostOptions {
   uint16_t port = 0;
   ApplianceOptions exports = {};  // `admin` is ignored
   std::string site = {};
+  std::string replace = {};  // a lost host whose place a join takes
+  bool force = false;        // even if only that host's missing disks have some current data
 };
 
 // A copyable, thread-safe handle. The appliance shuts down cleanly when its last handle, and the
@@ -272,6 +274,8 @@ inline Result<Appliance> Appliance::Start(const std::vector<DiskPath>& disks,
       {"hostname", host.hostname},
       {"rack", host.rack},
       {"site", host.site},
+      {"replace", host.replace},
+      {"force", host.force ? "yes" : "no"},
       {"address", host.address},
       {"port", std::to_string(host.port)},
       {"vhost", options.vhost},

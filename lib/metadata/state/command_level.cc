@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string_view>
 
+#include "lib/metadata/state/cluster/enrollment.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/model/cluster_level.h"
 
@@ -132,6 +133,8 @@ uint32_t LevelOfFields(const Command& command) {
   needs(model::kRestrictedHostsLevel, command.client_joined().serial() != 0);
   needs(model::kRunnersLevel,
         command.node_joined().has_runner() || command.client_joined().has_runner());
+  needs(kReplacementLevel,
+        !command.enroll_host().replaces().empty() || command.enroll_host().force());
   needs(model::kHostAddressLevel, command.change_host().has_address());
   needs(model::kSitesLevel, command.change_host().has_site() || command.enroll_host().witness() ||
                                 !command.enroll_host().site().empty());

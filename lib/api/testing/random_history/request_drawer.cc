@@ -50,7 +50,7 @@ constexpr FieldValues kFieldValues[] = {
     {"", "place_all place_head place_tail", "$group"},
     {"", "project", "$project"},
     {"", "prefix", "p1- p2- p3- v"},
-    {"", "host client_name", "$host"},
+    {"", "host client_name replaces", "$host"},
     {"", "node", "$node"},
     {"", "client controller rw ro detach", "$client"},
     {"", "disk *_disk *disks", "$disk"},

@@ -1,6 +1,7 @@
 #include "lib/metadata/state/cluster/enrollment.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <string>
 
@@ -28,10 +29,50 @@ uint32_t FirstFreeId(const std::set<uint32_t>& taken, uint32_t first, uint32_t m
   return 0;
 }
 
-absl::Status CheckNewcomer(const Records& r, const Host& host, const std::string& address) {
+bool HasDaemons(const Records& r, const std::string& name) {
+  const auto runs_there = [&name](const auto& entry) { return entry.second.host() == name; };
+  return std::ranges::any_of(r.nodes.all(), runs_there) ||
+         std::ranges::any_of(r.clients.all(), runs_there);
+}
+
+absl::Status CheckReplacement(const Records& r, const HostEnrollRequest& request) {
+  const std::string &lost = request.replaces(), &name = request.name();
+  const Host* host = FindHost(r, lost);
+  if (host == nullptr && !HasDaemons(r, lost)) {
+    return ObjectDoesNotExist({kinds::kHost, lost},
+                              "host " + lost + " does not exist; 'host list' shows all");
+  }
+  if (StateOfHost(r, lost) == Host::REMOVED) return absl::OkStatus();
+  if (host == nullptr || !host->has_enrollment() || host->has_restriction()) {
+    return remedy::Advise(InvalidParam("host " + lost + " is restricted, or was set up by hand"),
+                          "join under another name without 'replace', then run '{command}'",
+                          {{"storpoolctl host $0 remove", lost}});
+  }
+  const bool has_disks = !host->enrollment().disks().empty();
+  if (request.witness() != host->witness() || request.disks().empty() == has_disks) {
+    return InvalidParam(absl::StrCat(
+        "host ", lost,
+        host->witness() ? " is the witness, so its replacement needs 'witness' and no disks"
+        : has_disks     ? " has disks, so its replacement needs 'disks'"
+                    : " is only a client, so its replacement takes neither disks nor 'witness'"));
+  }
+  const Host* other = FindHost(r, name);
+  if (name == lost || (other != nullptr ? other->state() == Host::REMOVED : !HasDaemons(r, name))) {
+    return absl::OkStatus();
+  }
+  return remedy::Advise(
+      ObjectExists({kinds::kHost, name}, "the cluster has another host named " + name),
+      remedy::Option("{}", {"hostname", "NAME"}));
+}
+
+// `former_name`: that of its record so far.
+absl::Status CheckNewcomer(const Records& r, const Host& host, const std::string& former_name,
+                           const std::string& address) {
   const std::string& name = host.name();
   if (host.state() == Host::REMOVING) {
-    return Busy(absl::StrCat("host ", name, " is being removed; join when that has finished"));
+    return remedy::Advise(Busy("host " + name + " is being removed"),
+                          "join when that has finished; if it waits for this host, run '{command}'",
+                          {{"storpoolctl host $0 cancelRemove", name}});
   }
   const remedy::Step rename(remedy::Do::SET_OPTION, {"hostname", "NAME"}),
       remove("storpoolctl host $0 remove", name);
@@ -40,9 +81,7 @@ absl::Status CheckNewcomer(const Records& r, const Host& host, const std::string
         ObjectExists({kinds::kHost, name}, "the cluster has a restricted host named " + name),
         "{}, or first run '{command}'", {rename, remove});
   }
-  const auto runs_there = [&name](const auto& entry) { return entry.second.host() == name; };
-  const bool has_daemons = std::ranges::any_of(r.nodes.all(), runs_there) ||
-                           std::ranges::any_of(r.clients.all(), runs_there);
+  const bool has_daemons = HasDaemons(r, name);
   if (host.witness() && host.enrollment().address() != address) {
     return remedy::Advise(
         ObjectExists({kinds::kHost, name},
@@ -52,22 +91,26 @@ absl::Status CheckNewcomer(const Records& r, const Host& host, const std::string
   if ((has_daemons || host.has_enrollment()) && host.enrollment().address() != address) {
     return remedy::Advise(
         ObjectExists({kinds::kHost, name}, "the cluster has another host named " + name),
-        "if this is that host, wait until it shows as down, and name its drives; otherwise {}, or "
-        "remove the other one with '{command}'",
-        {rename, has_daemons ? remove : remedy::Step("storpoolctl host $0 forget", name)});
+        "if this is that host, wait until it shows as down, and name its drives; if that host is "
+        "lost, {}; otherwise {}, or remove the other one with '{command}'",
+        {{remedy::Do::SET_OPTION, {"replace", name}},
+         rename,
+         has_daemons ? remove : remedy::Step("storpoolctl host $0 forget", name)});
   }
   for (const auto& [key, other] : r.hosts.all()) {
-    if (other.name() == name || other.enrollment().address() != address) continue;
+    if (other.name() == former_name || other.enrollment().address() != address) continue;
     return remedy::Advise(
         ObjectExists({kinds::kHost, other.name()}, address + " belongs to host " + other.name()),
-        remedy::Option("{} or, if this is that host, 'hostname " + other.name() + "'",
-                       {"address", "IP"}));
+        "{} or, if this is that host, 'hostname " + other.name() + "'; if that host is lost, {}",
+        {{remedy::Do::SET_OPTION, {"address", "IP"}},
+         {remedy::Do::SET_OPTION, {"replace", other.name()}}});
   }
   return absl::OkStatus();
 }
 
 // `host` is its record so far.
-absl::Status CheckRole(const Records& r, const Host& host, const HostEnrollRequest& request) {
+absl::Status CheckRole(const Records& r, const Host& host, const std::string& former_name,
+                       const HostEnrollRequest& request) {
   const std::string& name = host.name();
   if (request.witness() && !request.disks().empty()) {
     return InvalidParam("a witness has no disks; omit 'disks', or omit 'witness' to store data");
@@ -80,7 +123,7 @@ absl::Status CheckRole(const Records& r, const Host& host, const HostEnrollReque
             "host " + name + (host.witness() ? " is the witness, so add 'witness'" : " has disks")),
         "to change its role, first run '{command}'", {{"storpoolctl host $0 remove", name}});
   }
-  return request.witness() ? CheckNoOtherWitness(r, name) : absl::OkStatus();
+  return request.witness() ? CheckNoOtherWitness(r, former_name) : absl::OkStatus();
 }
 
 absl::Status ChooseDiskIds(const Records& r, const HostEnrollRequest& request,
@@ -108,7 +151,39 @@ absl::Status ChooseDiskIds(const Records& r, const HostEnrollRequest& request,
   return absl::OkStatus();
 }
 
+// `lost` is a copy, because its record changes.
+void TakePlaceOf(Records& r, const Host& lost, const Host& host, Outcome& out) {
+  for (const uint32_t disk : DisksOfHost(r, lost.name())) {
+    const bool is_kept = std::ranges::count(host.enrollment().disks(), disk) > 0;
+    if (is_kept && lost.state() != Host::REMOVING) continue;
+    UpdateDisk update;
+    update.set_disk(disk);
+    update.set_soft_eject(is_kept ? Disk::SOFT_EJECT_OFF : Disk::SOFT_EJECT_ON);
+    SP_CHECK(Apply(r, update, out).ok());
+  }
+  if (lost.name() == host.name()) return;
+  const auto rename = [&](auto& collection) {
+    for (auto [id, daemon] : std::map(collection.all())) {
+      if (daemon.host() != lost.name()) continue;
+      daemon.set_host(host.name());
+      collection.Put(id, daemon);
+    }
+  };
+  rename(r.nodes);
+  rename(r.clients);
+  // If the lost machine starts again, its daemons are refused.
+  Host removed;
+  removed.set_name(lost.name());
+  removed.set_state(Host::REMOVED);
+  PutHost(r, removed, out);
+}
+
 }  // namespace
+
+const Host* ReplacedHost(const Records& r, const HostEnrollRequest& request) {
+  const Host* host = FindHost(r, request.replaces());
+  return host != nullptr && host->state() != Host::REMOVED ? host : nullptr;
+}
 
 // Node ids are scarce, so hosts without disks get the ids above them.
 absl::StatusOr<uint32_t> ChooseHostId(const Records& r, uint32_t former, bool has_disks) {
@@ -136,14 +211,21 @@ absl::StatusOr<Host> PlanEnrollment(const Records& r, const HostEnrollRequest& r
   SP_RETURN_IF_ERROR(CheckHostName(request.name()));
   SP_RETURN_IF_ERROR(CheckRackName(request.rack()));
   SP_RETURN_IF_ERROR(CheckHostAddress(request.address()));
-  const Host* known = FindHost(r, request.name());
+  if (!request.replaces().empty()) SP_RETURN_IF_ERROR(CheckReplacement(r, request));
+  const Host* lost = ReplacedHost(r, request);
+  const std::string& former_name = lost != nullptr ? lost->name() : request.name();
+  const Host* known = FindHost(r, former_name);
   Host host = known == nullptr || known->state() == Host::REMOVED ? Host() : *known;
   host.set_name(request.name());
-  if (request.dry_run() && request.moves() && host.has_enrollment()) {
+  if (lost != nullptr) {
+    host.set_state(Host::ACTIVE);
+    host.clear_removal_forced();
+  }
+  if (lost != nullptr || (request.dry_run() && request.moves() && host.has_enrollment())) {
     host.mutable_enrollment()->set_address(request.address());
   }
-  SP_RETURN_IF_ERROR(CheckNewcomer(r, host, request.address()));
-  SP_RETURN_IF_ERROR(CheckRole(r, host, request));
+  SP_RETURN_IF_ERROR(CheckNewcomer(r, host, former_name, request.address()));
+  SP_RETURN_IF_ERROR(CheckRole(r, host, former_name, request));
   SP_RETURN_IF_ERROR(CheckSiteName(request.site()));
   host.set_witness(request.witness());
   if (!request.rack().empty()) host.set_rack(request.rack());
@@ -163,6 +245,7 @@ absl::StatusOr<Host> PlanEnrollment(const Records& r, const HostEnrollRequest& r
 absl::Status Apply(Records& r, const HostEnrollRequest& c, Outcome& out) {
   const absl::StatusOr<Host> host = PlanEnrollment(r, c);
   if (!host.ok()) return host.status();
+  if (const Host* lost = ReplacedHost(r, c)) TakePlaceOf(r, Host(*lost), *host, out);
   PutHost(r, *host, out);
   if (c.witness() && r.cluster.has_automatic()) {
     ClusterRecord cluster = r.cluster;

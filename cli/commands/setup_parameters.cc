@@ -1,0 +1,117 @@
+#include "cli/commands/setup_parameters.h"
+
+#include "lib/host/setup.h"
+
+namespace storpool::cli {
+namespace {
+
+Parameter ClusterNameParameter() {
+  return {.word = "name",
+          .value = "LOCATION.CLUSTER",
+          .help = "The cluster's name; default: local.one."};
+}
+
+Parameter WitnessParameter() {
+  return {.word = "witness",
+          .kind = Kind::kFlag,
+          .help =
+              "Instead of disks: only votes in metadata, so that two hosts or two sites can fail "
+              "over. Never restore it from an image: join a new one."};
+}
+
+void AddJoinParameters(std::vector<Parameter>& parameters) {
+  parameters.insert(
+      parameters.end(),
+      {{.word = "replace",
+        .value = "HOST",
+        .help = "Takes the place of this lost host, with its ids, rack, site, groups and "
+                "attachments. Those "
+                "of its drives that you name keep their data; its other disks are forgotten."},
+       {.word = "force",
+        .kind = Kind::kFlag,
+        .help =
+            "With replace: even if only those other disks have some current data, which is lost."},
+       {.word = "file",
+        .value = "PATH",
+        .kind = Kind::kPath,
+        .help = "For a restricted host that you configure yourself: only writes the file for "
+                "storpool_client --cluster."}});
+}
+
+}  // namespace
+
+Parameter HostDirectoryParameter() {
+  return {.word = "directory",
+          .value = "DIR",
+          .kind = Kind::kPath,
+          .help =
+              "Keeps the host's files there instead of in /etc and /var/lib/storpool. Needs "
+              "neither root nor systemd."};
+}
+
+Parameter NoRestartParameter() {
+  return {.word = "noRestart",
+          .kind = Kind::kFlag,
+          .help = "In the foreground: leaves a failed daemon stopped, for failure drills."};
+}
+
+std::vector<Parameter> SetupParameters(bool creates) {
+  std::vector<Parameter> parameters = {
+      {.word = "disks",
+       .value = "PATH",
+       .kind = Kind::kPath,
+       .help = "The drives or files to format and use.",
+       .required = creates,
+       .repeated = true},
+      {.word = "rack",
+       .value = "RACK",
+       .help = "The host's failure domain; default: the host alone."},
+      {.word = "site",
+       .value = "SITE",
+       .help = "The room or zone of the host, above racks; see help sites."},
+      {.word = "address",
+       .value = "IP",
+       .help =
+           creates
+               ? "The host's address in the storage network; default: that of its default route."
+               : "The host's address in the storage network; default: the one that reaches the "
+                 "cluster."},
+      {.word = "hostname",
+       .value = "HOSTNAME",
+       .help = "The host's name in the cluster; default: the system's."},
+      {.word = "erase", .kind = Kind::kFlag, .help = "Formats disks even if they hold data."},
+      {.word = "encrypt",
+       .kind = Kind::kFlag,
+       .help = "Encrypts the disks, with a new key in the file disk-key beside the cluster file. "
+               "Hosts that join an encrypted cluster do so anyway."},
+      {.word = "diskKey",
+       .value = "SOURCE",
+       .kind = Kind::kPath,
+       .help = "Encrypts the disks with this key: a file, credential:NAME or command:PROGRAM."},
+      {.word = "recoveryKey",
+       .value = "SOURCE",
+       .kind = Kind::kPath,
+       .help =
+           creates
+               ? "A second key that opens these disks and all later ones; see disk key generate."
+               : "Opens the disks of a reinstalled host whose key is lost. New disks get it "
+                 "instead of the cluster's."},
+      {.word = "size",
+       .value = "SIZE",
+       .kind = Kind::kSize,
+       .help = "Creates the disks that do not exist as files of this size."},
+      {.word = "port",
+       .value = "PORT",
+       .kind = Kind::kNumber,
+       .help = "The first of the eleven ports that the host may use; default: 7480.",
+       .min = 1,
+       .max = host::kHostPortMax},
+      HostDirectoryParameter(),
+      NoRestartParameter(),
+  };
+  parameters.insert(parameters.begin() + 1, creates ? ClusterNameParameter() : WitnessParameter());
+  if (!creates) AddJoinParameters(parameters);
+  return parameters;
+}
+
+}  // namespace storpool::cli

@@ -1,0 +1,103 @@
+"""A host of a pair is lost again and again, and each time one join takes its place."""
+import json
+import os
+import shlex
+import shutil
+import subprocess
+import tempfile
+import time
+import unittest
+
+from tests.integration.fixture import PROGRAMS
+from tools.cluster import CommandFailed
+from tools.local_hosts import LocalHost, free_ports
+
+PATHS = {name: os.path.abspath(path) for name, path in PROGRAMS.items()}
+
+
+class ReplacementTest(unittest.TestCase):
+    def setUp(self):
+        self.folder = self.enterContext(
+            tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")))
+        self.port = free_ports()
+        self.first = self.host(1)
+
+    def host(self, number):
+        host = LocalHost(self.folder, PATHS, number, self.port)
+        self.addCleanup(host.kill)
+        return host
+
+    def ctl(self, *words):
+        config = {"STORPOOL_CONFIG": self.first.directory + "/storpool.conf"}
+        done = subprocess.run([self.first.ctl, "-j", *words], text=True, stdout=subprocess.PIPE,
+                              env={**self.first.environment, **config}, check=False)
+        return json.loads(done.stdout).get("data")
+
+    def wait(self, what, condition):
+        end = time.monotonic() + 120
+        while not condition():
+            self.assertLess(time.monotonic(), end, f"{what}: {self.ctl('status')}")
+            time.sleep(0.25)
+
+    def join(self, host, *words):
+        return host.start("join", self.ctl("cluster", "token")["token"], *words, *host.words)
+
+    def drive(self, name):
+        return "disks", f"{self.folder}/{name}", "size", "256M"
+
+    def status_of(self, host):
+        return next((one["status"] for one in self.ctl("host", "list") or []
+                     if one["name"] == host.name), None)
+
+    def lose(self, host):
+        host.kill()
+        self.wait(f"{host.name} is down", lambda: "host-down" in str(self.ctl("explain")))
+        shutil.rmtree(host.directory)
+
+    def wait_protected(self, disks):
+        self.wait("all is well", lambda: subprocess.run(
+            [self.first.ctl, f"--config={self.first.directory}/storpool.conf", "status", "check"],
+            stdout=subprocess.DEVNULL, check=False).returncode == 0)
+        self.assertEqual(list(self.ctl("disk", "list")), disks)
+
+    def io(self, host, command):
+        subprocess.run(["qemu-io", "-f", "raw", "-c", command,
+                        f"nbd://{host.ip}:{self.port + 3}/v"], check=True)
+
+    def test_one_join_takes_the_place_of_a_lost_host(self):
+        two, four = self.host(2), self.host(4)
+        self.first.start("create", *self.drive("a"), *self.first.words)
+        self.join(two, *self.drive("b"))
+        self.join(self.host(3), "witness")
+        self.ctl("volume", "v", "create", "size", "32M")
+        self.ctl("attach", "volume", "v", "client", "2")
+        self.io(two, "write -q -P 7 0 4M")
+        self.wait_protected(["101", "201"])
+        with self.assertRaisesRegex(CommandFailed, "host host2 still answers"):
+            self.join(four, "replace", "host2", *self.drive("c"))
+        self.assertFalse(os.path.exists(f"{self.folder}/c"))
+
+        # Another name and address, a blank drive, and the command that `explain` prints.
+        self.lose(two)
+        [printed] = {command for finding in self.ctl("explain")["findings"]
+                     for remedy in finding["remedies"] for command in remedy["commands"]
+                     if "cluster join" in command}
+        self.join(four, *shlex.split(printed)[4:-2], *self.drive("c"))
+        self.wait_protected(["101", "202"])
+        self.assertEqual(self.status_of(two), "removed")
+        self.io(four, "read -q -P 7 0 4M")
+
+        # The removal cannot end without a new host. That has the same name, and the same drive.
+        self.lose(four)
+        self.ctl("host", "host4", "remove", "force", "noWait")
+        self.assertEqual(self.status_of(four), "removing")
+        self.join(four, *self.drive("c"))
+        self.wait_protected(["101", "202"])
+
+        # Only the replacement's copy is left.
+        self.first.kill()
+        self.io(four, "read -q -P 7 0 4M")
+
+
+if __name__ == "__main__":
+    unittest.main()
