@@ -15,16 +15,35 @@
 namespace storpool::backup {
 namespace {
 
+struct Stale {
+  Volume volume;
+  bool is_reverted = false;  // by this job, which was then interrupted
+};
+
+// Snapshots may have been taken since, by a schedule or for the backup that the failback makes due.
+absl::StatusOr<bool> DescendsFrom(Cluster& cluster, std::string parent, const std::string& work) {
+  while (!parent.empty() && NumberOfGlobalId(parent) > NumberOfGlobalId(work)) {
+    const absl::StatusOr<VolumeInfoAnswer> snapshot = cluster.Find(ByGlobalId(parent));
+    if (absl::IsNotFound(snapshot.status())) return false;
+    if (!snapshot.ok()) return snapshot.status();
+    parent = snapshot->parent_global_id();
+  }
+  return parent == work;
+}
+
 // The volume of an item. Unless it was reverted already, nobody has used it since the job began.
-absl::StatusOr<VolumeInfoAnswer> FindUnused(const Slice& slice, int index) {
+absl::StatusOr<Stale> FindUnused(const Slice& slice, int index) {
   const BackupJob::Item& item = slice.job.items(index);
-  SP_ASSIGN_OR_RETURN(VolumeInfoAnswer stale, slice.cluster.Find(item.volume()));
-  if (stale.parent_global_id() == item.work().global_id()) return stale;
-  const std::string& id = stale.volume().global_id();
+  SP_ASSIGN_OR_RETURN(const VolumeInfoAnswer info, slice.cluster.Find(item.volume()));
+  SP_ASSIGN_OR_RETURN(const bool is_reverted, DescendsFrom(slice.cluster, info.parent_global_id(),
+                                                           item.work().global_id()));
+  const Stale stale = {info.volume(), is_reverted};
+  if (is_reverted) return stale;
+  const std::string& id = stale.volume.global_id();
   const auto target = std::ranges::find(slice.job.targets(), id, &BackupJob::Target::global_id);
   SP_RETURN_IF_ERROR(target == slice.job.targets().end()
-                         ? slice.cluster.CheckDetached(stale.volume())
-                         : CheckUnused(slice.cluster, stale.volume(), *target));
+                         ? slice.cluster.CheckDetached(stale.volume)
+                         : CheckUnused(slice.cluster, stale.volume, *target));
   return stale;
 }
 
@@ -66,9 +85,9 @@ absl::Status Apply(const Slice& slice, int index, const BackupInfo& changes) {
               absl::StrCat("the new volume ", item.volume(), " holds ", slice.Describe(changes)));
     return absl::OkStatus();
   }
-  SP_ASSIGN_OR_RETURN(const VolumeInfoAnswer stale, FindUnused(slice, index));
+  SP_ASSIGN_OR_RETURN(const Stale stale, FindUnused(slice, index));
   std::string kept_in = "a snapshot with the tag before-failback";
-  if (stale.parent_global_id() != work.global_id()) {
+  if (!stale.is_reverted) {
     SP_ASSIGN_OR_RETURN(kept_in, Revert(slice.cluster, item));
   }
   VolumeUpdateRequest record;
@@ -81,7 +100,7 @@ absl::Status Apply(const Slice& slice, int index, const BackupInfo& changes) {
       Publication(work.name(), absl::StrCat("failback@", NumberOfGlobalId(work.global_id())));
   update.set_snapshot(true);
   SP_RETURN_IF_ERROR(slice.cluster.Call(update).status());
-  const std::string subject = "volume " + stale.volume().name();
+  const std::string subject = "volume " + stale.volume.name();
   AddResult(slice.job, absl::StrCat(subject, " holds ", slice.Describe(changes)));
   AddResult(slice.job, absl::StrCat(subject, " has failed back; its former content is ", kept_in));
   return absl::OkStatus();
@@ -112,15 +131,15 @@ absl::StatusOr<bool> ApplyFailBack(const Slice& slice) {
       ++unchanged;
       continue;
     }
-    SP_ASSIGN_OR_RETURN(const VolumeInfoAnswer now, FindUnused(slice, i));
-    if (now.parent_global_id() == item.work().global_id()) continue;  // This job has reverted it.
+    SP_ASSIGN_OR_RETURN(const Stale now, FindUnused(slice, i));
+    if (now.is_reverted) continue;
     ++unchanged;
-    SP_RETURN_IF_ERROR(CheckRoomForTags(now.volume()));
+    SP_RETURN_IF_ERROR(CheckRoomForTags(now.volume));
     // Another job may have overtaken this one, which must not undo that.
-    if (HasFailedBackTo(now.volume(), *changes) &&
-        TagValue(now.volume().tags(), kFailedBackTag) != item.failed_back()) {
-      return absl::AlreadyExistsError(absl::StrCat("volume ", now.volume().name(),
-                                                   " has failed back by another job meanwhile"));
+    if (HasFailedBackTo(now.volume, *changes) &&
+        TagValue(now.volume.tags(), kFailedBackTag) != item.failed_back()) {
+      return absl::AlreadyExistsError(
+          absl::StrCat("volume ", now.volume.name(), " has failed back by another job meanwhile"));
     }
   }
   const bool was_interrupted = unchanged < job.items_size();
