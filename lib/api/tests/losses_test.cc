@@ -120,6 +120,8 @@ TEST_F(LossesTest, APeerMayReconnectDuringARotation) {
 
 TEST_F(LossesTest, NodesThatDoNotReachAFollowerEndFailover) {
   LayOut("---");
+  cluster.AddClient(2, "b");
+  cluster.AddClient(3, "c");
   const auto report = [this](bool is_blocked) {
     for (const auto& [node, daemon] : {std::pair{2, "c:7480"}, {3, "b:7480"}}) {
       ToMetadata message;
