@@ -55,9 +55,11 @@ class ReplacementTest(unittest.TestCase):
         shutil.rmtree(host.directory)
 
     def wait_protected(self, disks):
-        self.wait("all is well", lambda: subprocess.run(
-            [self.first.ctl, f"--config={self.first.directory}/storpool.conf", "status", "check"],
-            stdout=subprocess.DEVNULL, check=False).returncode == 0)
+        def is_protected():
+            status = self.ctl("status") or {}
+            return status.get("healthy") and status["survives"]["anyHost"]
+
+        self.wait("any host may be lost", is_protected)
         self.assertEqual(list(self.ctl("disk", "list")), disks)
 
     def io(self, host, command):
