@@ -45,7 +45,9 @@ class AnswersTest(unittest.TestCase):
             self.assertEqual(cluster.ctl_json("status")["alarms"], [])
             cluster.kill(cluster.nodes[3])
             cluster.wait("node 3 is an alarm", lambda: cluster.ctl_json("status")["alarms"])
-            self.assertIn("have only one copy", cluster.ctl_json("status")["reasons"][0])
+            cause, *others = cluster.ctl_json("status")["reasons"]
+            self.assertIn("node 2 is down", cause)
+            self.assertIn("have only one copy", str(others))
             cluster.ctl("alarm", "clear")
             self.assertEqual(cluster.ctl_json("status")["alarms"], [])
 

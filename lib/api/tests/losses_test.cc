@@ -122,6 +122,7 @@ TEST_F(LossesTest, NodesThatDoNotReachAFollowerEndFailover) {
   LayOut("---");
   cluster.AddClient(2, "b");
   cluster.AddClient(3, "c");
+  Settle();
   const auto report = [this](bool is_blocked) {
     for (const auto& [node, daemon] : {std::pair{2, "c:7480"}, {3, "b:7480"}}) {
       ToMetadata message;
