@@ -41,8 +41,9 @@ absl::StatusOr<HostNames> EndOfLink(const std::string& name, const WhatIf& what_
 absl::Status AddHostsOf(const std::string& kind, const std::string& name,
                         const DomainsByName& domains, HostNames& hosts) {
   bool is_known = false;
+  const std::string whole = kind + " " + name, in_site = "/" + name;
   for (const auto& [called, its_hosts] : domains) {
-    if (called != kind + " " + name && !called.ends_with("/" + name)) continue;
+    if (called != whole && !called.ends_with(in_site)) continue;
     hosts.insert(its_hosts.begin(), its_hosts.end());
     is_known = true;
   }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -316,7 +317,7 @@ void WhatIf::AddVolumes(const Loss& loss, const std::vector<Outcome>& worst,
         int8_t& copies = hoped.copies[id][i];
         if (left == 0 && !chain.is_changing) copies = worst.front().copies.at(id)[i];
         // A chain that is cut off as a whole goes on serving the guests beside it.
-        if (left == chain.count && copies == 0) copies = left;
+        if (std::cmp_equal(left, chain.count) && copies == 0) copies = left;
       }
     }
     each.push_back(EffectsOf(hoped));

@@ -125,7 +125,7 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
       metadata_.site_.log.Add(host_, power_lost ? "loses power" : "is killed");
       metadata_.site_.control.MetadataDown(host_);
       life_.reset();
-      if (shares_log()) metadata_.store_->votes().SetRunning(host_, false);
+      if (metadata_.store_ && shares_log()) metadata_.store_->votes().SetRunning(host_, false);
     }
     if (power_lost) state_.PowerCut(metadata_.site_.world.random());
   }

@@ -37,7 +37,7 @@ absl::StatusOr<Stale> FindUnused(const Slice& slice, int index) {
   SP_ASSIGN_OR_RETURN(const VolumeInfoAnswer info, slice.cluster.Find(item.volume()));
   SP_ASSIGN_OR_RETURN(const bool is_reverted, DescendsFrom(slice.cluster, info.parent_global_id(),
                                                            item.work().global_id()));
-  const Stale stale = {info.volume(), is_reverted};
+  Stale stale = {info.volume(), is_reverted};
   if (is_reverted) return stale;
   const std::string& id = stale.volume.global_id();
   const auto target = std::ranges::find(slice.job.targets(), id, &BackupJob::Target::global_id);

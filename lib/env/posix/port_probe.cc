@@ -40,6 +40,7 @@ void PortProbe::Try() {
 }
 
 void PortProbe::Look() {
+  if (!socket_) return;
   pollfd one = {.fd = socket_->fd(), .events = POLLOUT, .revents = 0};
   if (poll(&one, 1, 0) == 1) return End((one.revents & (POLLERR | POLLHUP)) != 0);
   reactor_.Now() < deadline_ ? look_.StartIn(kLookAtSocket) : End(true);
@@ -49,7 +50,7 @@ void PortProbe::End(bool is_blocked) {
   is_blocked_ = is_blocked;
   tcp_info info = {};
   socklen_t size = sizeof(info);
-  if (!is_blocked) getsockopt(socket_->fd(), IPPROTO_TCP, TCP_INFO, &info, &size);
+  if (socket_ && !is_blocked) getsockopt(socket_->fd(), IPPROTO_TCP, TCP_INFO, &info, &size);
   std::ranges::rotate(round_trips_, round_trips_.begin() + 1);
   round_trips_.back() = Duration::Nanos(int64_t{info.tcpi_rtt} * 1000);
   socket_.reset();

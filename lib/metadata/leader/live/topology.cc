@@ -118,8 +118,9 @@ NodeSet Topology::NodesOfHost(const std::string& host) const {
 }
 
 const std::vector<Topology::Use>& Topology::UsesOf(uint32_t table) const {
-  if (uses->has_value()) return (**uses)[table];
-  std::map<uint32_t, std::vector<Use>>& all = uses->emplace();
+  auto& known = *uses;
+  if (known) return (*known)[table];
+  std::map<uint32_t, std::vector<Use>>& all = known.emplace();
   if (state == nullptr) return all[table];
   for (const auto& [id, volume] : state->volumes()) {
     if (volume.deleted()) continue;
