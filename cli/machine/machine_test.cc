@@ -90,17 +90,21 @@ TEST_F(MachineTest, ClocksAndNetwork) {
 
 TEST_F(MachineTest, RoundTripsAboveTheLimitsOfSites) {
   around.daemons[2].is_in_other_site = true;
-  around.daemons[2].path->round_trip_us = 4000;
+  const auto set_round_trip = [](auto& daemon, int us) {
+    auto& path = daemon.path;
+    if (path) path->round_trip_us = us;
+  };
+  set_round_trip(around.daemons[2], 4000);
   EXPECT_TRUE(Examine(machine, around).empty());
   around.daemons.pop_back();  // A pair has no nearer host to compare with.
-  around.daemons[1].path->round_trip_us = 5500;
+  set_round_trip(around.daemons[1], 5500);
   ExpectNew("network", "takes 5.5 ms, above the limit of 5 ms");
   around.daemons.push_back({.name = "witness w",
                             .address = "10.0.0.9:7480",
                             .path = PathProbe{.error = "", .round_trip_us = 48'000},
                             .is_witness_link = true});
   EXPECT_EQ(Examine(machine, around).size(), count);
-  around.daemons.back().path->round_trip_us = 60'000;
+  set_round_trip(around.daemons.back(), 60'000);
   ExpectNew("network", "above the limit of 50 ms");
 }
 

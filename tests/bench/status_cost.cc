@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
+#include <numeric>
 #include <string>
 #include <vector>
 
@@ -27,8 +28,8 @@ void Build(metadata::FakeCluster& cluster) {
   SP_CHECK(cluster.Do(raise).ok());
   group.mutable_update_group()->set_name("default");
   for (uint32_t id = 1; id <= kHosts; ++id) {
-    std::vector<uint32_t> disks;
-    for (uint32_t disk = 0; disk < kDisksEach; ++disk) disks.push_back(id * 10 + disk);
+    std::vector<uint32_t> disks(kDisksEach);
+    std::iota(disks.begin(), disks.end(), id * 10);
     cluster.AddNode(id, disks, absl::StrCat("store", id));
     group.mutable_update_group()->mutable_add_disks()->Add(disks.begin(), disks.end());
   }

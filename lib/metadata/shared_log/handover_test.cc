@@ -9,7 +9,7 @@ TEST(HandoverTest, TheBeatNamesTheHostsUntilTheOfferEnds) {
   Handover handover;
   EXPECT_TRUE(handover.Make({"b", "c"}, "note", Instant()));
   EXPECT_FALSE(handover.Make({"b", "c"}, "note", Instant()));
-  EXPECT_EQ(Handover::OfferedTo("c", handover.Beat(17))->count, 1u);
+  EXPECT_EQ(Handover::OfferedTo("c", handover.Beat(17)).value_or(Handover::Offer()).count, 1u);
   for (const char* other : {"a", "1", "17", "note", ""}) {
     EXPECT_FALSE(Handover::OfferedTo(other, handover.Beat(17))) << other;
   }
