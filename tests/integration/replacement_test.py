@@ -81,7 +81,7 @@ class ReplacementTest(unittest.TestCase):
 
         # Another name and address, a blank drive, and the command that `explain` prints.
         self.lose(two)
-        [printed] = {command for finding in self.ctl("explain")["findings"]
+        [printed] = {command for finding in self.ctl("explain")
                      for remedy in finding["remedies"] for command in remedy["commands"]
                      if "cluster join" in command}
         self.join(four, *shlex.split(printed)[4:-2], *self.drive("c"))
