@@ -9,6 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "lib/health/metadata_roles.h"
 #include "lib/health/sites.h"
+#include "lib/health/voting.h"
 #include "lib/metadata/leader/live/serving_group.h"
 #include "lib/metadata/state/chains/accepted_risks.h"
 #include "lib/metadata/state/chains/maintenance.h"
@@ -87,7 +88,7 @@ void AddHostsWithoutSite(const metadata::Records& records, const Hosts& hosts, F
 void AddSiteWithQuorum(const HostsView& view, const Hosts& hosts, const metadata::Sites& sites,
                        Findings& findings) {
   const bool is_external = !view.metadata.etcd().empty() && !view.metadata.etcd_is_own();
-  const std::string site = is_external || !sites.are_named() ? "" : SiteWithQuorum(view);
+  const std::string site = is_external || !sites.are_named() ? "" : PlaceWithQuorum(view);
   if (site.empty()) return;
   FindingDraft draft = findings.Add(Finding::WARNING, "site-holds-quorum", site,
                                     "there is no failover if " + site + " is lost");
@@ -113,6 +114,34 @@ void AddSiteWithQuorum(const HostsView& view, const Hosts& hosts, const metadata
         "start the hosts that are down; where hosts were set up by hand, add and remove "
         "daemons until each site has one",
         {"storpoolctl host list", "storpoolctl metadata status"});
+  }
+}
+
+// With fewer than three racks, one of them has to hold it.
+void AddRackWithQuorum(const WhatIf& what_if, Findings& findings) {
+  const HostsView& view = what_if.view();
+  if (what_if.domains().racks.size() < kMetadataDaemonsWanted || !view.metadata.etcd_is_own() ||
+      std::cmp_less(view.metadata.daemons_size(), kMetadataDaemonsWanted)) {
+    return;
+  }
+  for (const auto& [rack, hosts] : what_if.domains().racks) {
+    const auto is_there = [&, &hosts = hosts](const Voting::Part& part) {
+      return part.daemon != nullptr && hosts.contains(HostOfDaemon(view, *part.daemon));
+    };
+    if (Voting::Intact(view.metadata).Lose(is_there).Continues()) continue;
+    FindingDraft draft = findings.Add(Finding::WARNING, "rack-holds-quorum", rack,
+                                      "there is no failover if " + rack + " is lost");
+    draft.Because("the metadata daemons elsewhere are no majority")
+        .Until("metadata runs in three racks");
+    if (!MetadataCandidates(view).all.empty() || !HostToRetire(view).empty()) {
+      draft.Remedy("wait; the daemons are being moved", {Do::WAIT, "storpoolctl metadata status"});
+    } else {
+      draft.Remedy(
+          "once all hosts are up, add a daemon in another rack and remove one in this; after "
+          "'cluster join' a "
+          "standby takes over, otherwise see 'help high availability'",
+          {"storpoolctl metadata status", "storpoolctl metadata remove DAEMON force"});
+    }
   }
 }
 
@@ -187,7 +216,10 @@ Findings OfSites(const WhatIf& what_if, const Hosts& hosts, const Capacity& capa
   const metadata::Sites sites(records);
   Findings findings;
   if (!capacity.sites().empty()) AddHostsWithoutSite(records, hosts, findings);
-  if (sites.empty()) return findings;
+  if (sites.empty()) {
+    AddRackWithQuorum(what_if, findings);
+    return findings;
+  }
   AddLostSites(view, sites, capacity, findings);
   AddSiteWithQuorum(view, hosts, sites, findings);
   AddTablesOfSites(what_if, sites, findings);

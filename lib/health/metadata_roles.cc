@@ -11,11 +11,32 @@
 namespace storpool::health {
 namespace {
 
-// What fails together with a host. Hosts in no site fail alone.
-std::string PlaceOfHost(const metadata::Sites& sites, const std::string& host) {
-  const std::string site = sites.OfHost(host);
-  return site.empty() ? "host " + host : site;
-}
+// What fails together with a host: its site, or in a cluster without sites its rack.
+class Places {
+ public:
+  explicit Places(const metadata::State& state)
+      : records_(state.records()),
+        sites_(records_),
+        by_rack_(sites_.empty() && state.cluster_level() >= kRackVotesLevel) {}
+
+  // Empty if it fails alone.
+  std::string SharedBy(const std::string& name) const {
+    const Host* host = by_rack_ ? metadata::FindHost(records_, name) : nullptr;
+    return host != nullptr && !host->rack().empty() ? "rack " + host->rack() : sites_.OfHost(name);
+  }
+  std::string Of(const std::string& host) const {
+    const std::string shared = SharedBy(host);
+    return shared.empty() ? "host " + host : shared;
+  }
+  bool exist() const { return by_rack_ || !sites_.empty(); }
+
+ private:
+  static constexpr uint32_t kRackVotesLevel = 6;  // Older daemons may not know how to retire.
+
+  const metadata::Records& records_;
+  const metadata::Sites sites_;
+  const bool by_rack_;
+};
 
 bool CanStandBy(const Host& host) { return host.witness() || !host.enrollment().disks().empty(); }
 
@@ -44,11 +65,11 @@ std::set<std::string> StandbyHosts(const HostsView& view) {
 }
 
 // Two daemons are less available than one, so a second joins only on the way to three, or to take
-// over from a host that leaves. A fourth joins to take over from a site that has two.
+// over from a host that leaves. A fourth joins to take over from a site or rack that has two.
 RoleCandidates MetadataCandidates(const HostsView& view) {
   const metadata::Records& records = view.leader.state().records();
   if (records.cluster.restoring() || view.metadata.daemons().empty()) return {};
-  const metadata::Sites sites(records);
+  const Places known(view.leader.state());
   std::set<std::string> places, racks;
   size_t staying = 0, leaders = 0;
   for (const MetadataStatusAnswer::Daemon& daemon : view.metadata.daemons()) {
@@ -57,7 +78,7 @@ RoleCandidates MetadataCandidates(const HostsView& view) {
     if (host != nullptr && host->state() != Host::ACTIVE) continue;
     ++staying;
     leaders += host == nullptr || !host->witness();
-    places.insert(PlaceOfHost(sites, name.empty() ? daemon.address() : name));
+    places.insert(known.Of(name.empty() ? daemon.address() : name));
     if (host != nullptr) racks.insert(host->rack());
   }
   const std::set<std::string> standbys = StandbyHosts(view);
@@ -68,12 +89,12 @@ RoleCandidates MetadataCandidates(const HostsView& view) {
     return {};
   }
   for (const std::string& name : all) {
-    if (places.contains(PlaceOfHost(sites, name))) continue;
+    if (places.contains(known.Of(name))) continue;
     in_other_places.insert(name);
     if (!racks.contains(metadata::FindHost(records, name)->rack())) in_other_racks.insert(name);
   }
   if (staying >= kMetadataDaemonsWanted) {
-    const bool spreads = !sites.empty() && places.size() < kMetadataDaemonsWanted;
+    const bool spreads = known.exist() && places.size() < kMetadataDaemonsWanted;
     all = spreads ? in_other_places : std::set<std::string>();
   }
   if (all.empty()) return {};
@@ -81,22 +102,23 @@ RoleCandidates MetadataCandidates(const HostsView& view) {
   return {all, in_other_racks.empty() ? in_other_places : in_other_racks};
 }
 
-std::string SiteWithQuorum(const HostsView& view) {
-  const metadata::Sites sites(view.leader.state().records());
+std::string PlaceWithQuorum(const HostsView& view) {
+  const Places places(view.leader.state());
   std::map<std::string, int> daemons;
   for (const MetadataStatusAnswer::Daemon& daemon : view.metadata.daemons()) {
-    ++daemons[sites.OfHost(HostOfDaemon(view, daemon))];
+    ++daemons[places.SharedBy(HostOfDaemon(view, daemon))];
   }
   std::string worst;
   int most = 0;
-  for (const auto& [site, count] : daemons) {
-    const auto is_there = [&, &site = site](const Voting::Part& part) {
-      return part.daemon != nullptr && sites.OfHost(HostOfDaemon(view, *part.daemon)) == site;
+  for (const auto& [place, count] : daemons) {
+    const auto is_there = [&, &place = place](const Voting::Part& part) {
+      return part.daemon != nullptr && places.SharedBy(HostOfDaemon(view, *part.daemon)) == place;
     };
-    if (site.empty() || count <= most || Voting::Intact(view.metadata).Lose(is_there).Continues()) {
+    if (place.empty() || count <= most ||
+        Voting::Intact(view.metadata).Lose(is_there).Continues()) {
       continue;
     }
-    worst = site;
+    worst = place;
     most = count;
   }
   return worst;
@@ -105,19 +127,19 @@ std::string SiteWithQuorum(const HostsView& view) {
 std::string HostToRetire(const HostsView& view) {
   const MetadataStatusAnswer& status = view.metadata;
   const metadata::Records& records = view.leader.state().records();
-  const std::string site = SiteWithQuorum(view);
-  if (site.empty() || !status.etcd_is_own() ||
+  const std::string place = PlaceWithQuorum(view);
+  if (place.empty() || !status.etcd_is_own() ||
       std::cmp_less_equal(status.daemons_size(), kMetadataDaemonsWanted) ||
       std::ranges::count_if(status.etcd(), Votes) != status.daemons_size()) {
     return "";
   }
-  const metadata::Sites sites(records);
+  const Places places(view.leader.state());
   std::string chosen;
   for (const MetadataStatusAnswer::Daemon& daemon : status.daemons()) {
     const std::string name = HostOfDaemon(view, daemon);
     const Host* host = metadata::FindHost(records, name);
     if (host != nullptr && host->state() != Host::ACTIVE) return "";  // That daemon goes first.
-    if (host != nullptr && CanStandBy(*host) && !daemon.leads() && sites.OfHost(name) == site) {
+    if (host != nullptr && CanStandBy(*host) && !daemon.leads() && places.SharedBy(name) == place) {
       chosen = std::max(chosen, name);
     }
   }

@@ -1,7 +1,8 @@
 // Which hosts should run the metadata daemons. Pure.
 //
 // Invariant: the steps lead to three daemons in as many sites as there are, with a witness as a
-// site of its own. A daemon retires only while more than three vote.
+// site of its own; without sites, in as many racks. A daemon retires only while more than three
+// vote.
 #pragma once
 
 #include <set>
@@ -23,8 +24,8 @@ struct RoleCandidates {
 };
 RoleCandidates MetadataCandidates(const HostsView& view);
 
-// The site whose loss would end the quorum; empty if there is none.
-std::string SiteWithQuorum(const HostsView& view);
+// The site, or without sites the rack, whose loss would end the quorum; empty if there is none.
+std::string PlaceWithQuorum(const HostsView& view);
 // The host whose daemon should return to standing by; empty if there is none.
 std::string HostToRetire(const HostsView& view);
 

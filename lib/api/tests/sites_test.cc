@@ -211,6 +211,28 @@ TEST_F(ClusterSitesTest, MetadataSpreadsOverTwoSitesAndTheWitness) {
   EXPECT_THAT(Kinds(), IsEmpty());
 }
 
+TEST_F(ClusterSitesTest, WithoutSitesMetadataSpreadsOverRacks) {
+  for (const auto& [host, rack] :
+       {std::pair{"a", "x"}, {"b", "x"}, {"c", "y"}, {"d", "y"}, {"e", "z"}}) {
+    EXPECT_THAT(Kinds(), Not(Contains("rack-holds-quorum"))) << "with two racks";
+    Join(host, 1);
+    HostUpdateRequest request;
+    request.set_name(host);
+    request.set_rack(rack);
+    ASSERT_EQ(Call<ChangeAnswer>(request).status(), absl::OkStatus());
+    if (host[0] == 'b' || host[0] == 'c') Vote(host);
+  }
+  EXPECT_THAT(Kinds(), Contains("rack-holds-quorum"));
+  EXPECT_FALSE(Retires("b") || IsInvited("d"));
+  EXPECT_TRUE(IsInvited("e"));
+  Vote("e");
+  EXPECT_TRUE(Retires("b"));
+  quorum_.status.mutable_daemons()->DeleteSubrange(1, 1);
+  quorum_.status.mutable_etcd()->DeleteSubrange(1, 1);
+  EXPECT_FALSE(IsInvited("b") || IsInvited("d"));
+  EXPECT_THAT(Kinds(), Not(Contains("rack-holds-quorum")));
+}
+
 TEST_F(ClusterSitesTest, ThreeSitesKeepMinCopiesAndTwoWarnOfIt) {
   JoinInSites("xyz");
   EXPECT_EQ(Default().min_copies(), 2u);
