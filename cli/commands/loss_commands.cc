@@ -64,8 +64,8 @@ json::Json JsonOf(const WhatIfAnswer& answer) {
 
 std::string TextOf(const WhatIfAnswer& answer) {
   std::string text = answer.summary() + "\n";
-  for (const std::string& cause : answer.causes())
-    absl::StrAppend(&text, "  because ", cause, "\n");
+  const char* lead = answer.survives() && answer.metadata_continues() ? "  but " : "  because ";
+  for (const std::string& cause : answer.causes()) absl::StrAppend(&text, lead, cause, "\n");
   for (int i = 0; i < std::min(answer.volumes_size(), kAffectedShown); ++i) {
     const WhatIfAnswer::OfVolume& one = answer.volumes(i);
     absl::StrAppend(&text, one.snapshot() ? "  snapshot " : "  volume ", one.name(), ": ",

@@ -31,6 +31,11 @@ struct TableCase {
   Affected affected = {};
 
   std::string subject() const { return metadata::NameOfTable(leader.state(), table); }
+  // As for WhatIf, every table counts until the cluster has any data.
+  bool is_unused() const {
+    const auto& lines_on = leader.state().records().lines_on;
+    return !lines_on.empty() && !lines_on.contains(table.id());
+  }
   std::string Chains(uint32_t count) const { return absl::StrCat(count, " chains of ", subject()); }
   std::set<uint64_t> VolumesWhere(absl::FunctionRef<bool(const ChainHealth&)> holds) const {
     const metadata::State& state = leader.state();
@@ -242,6 +247,7 @@ void AddLostWrites(const TableCase& c, Findings& findings) {
 void AddDangers(const TableCase& c, uint32_t min_copies, Findings& findings) {
   const TableHealth& health = c.health;
   if (health.down_by_lost_writes > 0) AddLostWrites(c, findings);
+  if (c.is_unused()) return;
   if (health.down > health.down_by_lost_writes) AddChainsDown(c, findings);
   if (const uint32_t count = health.degraded == 0 ? 0 : ChainsWithFewer(c, min_copies); count > 0) {
     FindingDraft draft =
@@ -289,6 +295,22 @@ void AddSyncing(const TableCase& c, Findings& findings) {
                           " are left", TimeToRedundancy(c)))
       .RemedyByLimit(c.leader.state())
       .Remedy("wait; this command shows the time left", {Do::WAIT, "storpoolctl governor status"});
+}
+
+void AddUnusable(const TableCase& c, uint32_t min_copies, Findings& findings) {
+  const uint32_t count = c.health.down - c.health.down_by_lost_writes +
+                         (c.health.degraded == 0 ? 0 : ChainsWithFewer(c, min_copies));
+  if (count == 0) return;
+  FindingDraft draft =
+      findings.Add(Finding::DEGRADED, "empty-template-down", c.subject(),
+                   absl::StrCat(c.subject(), " has no data, but new volumes would wait: ", count,
+                                " of its chains lack the copies to take writes"));
+  draft.Until("their disks are back");
+  if (!ExplainByCauses(c, c.health.down > 0 ? c.health.waited_for : c.health.missing_disks,
+                       draft)) {
+    draft.Because("the disks that served them last were forgotten or replaced")
+        .Remedy("let them continue on other disks", {"storpoolctl recover"});
+  }
 }
 
 void AddOthers(const TableCase& c, Findings& findings) {
@@ -343,6 +365,7 @@ ChainFindings OfChains(const WhatIf& what_if, const Findings& causes, Instant no
     TableCase one{what_if, leader, causes, *table, health, now};
     one.affected = AffectedOf(one, min_copies[table->id()]);
     AddDangers(one, min_copies[table->id()], findings.dangers);
+    if (one.is_unused()) AddUnusable(one, min_copies[table->id()], findings.others);
     AddOthers(one, findings.others);
     all.down.merge(one.affected.down);
     all.unwritable.merge(one.affected.unwritable);

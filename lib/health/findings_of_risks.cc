@@ -42,8 +42,10 @@ struct Risk {
   // Its template, or one of the volumes with values of their own: the kind, and the name.
   std::pair<std::string, std::string> Owner() const {
     if (own() != nullptr) return {"template", own()->name()};
-    const auto is_snapshot = [](const WhatIf::Use& use) { return use.volume->snapshot(); };
-    const Volume& first = *std::ranges::min(what_if.UsesOf(table.id()), {}, is_snapshot).volume;
+    const auto rank = [](const WhatIf::Use& use) {
+      return std::pair(use.volume->deleted(), use.volume->snapshot());
+    };
+    const Volume& first = *std::ranges::min(what_if.UsesOf(table.id()), {}, rank).volume;
     return {first.snapshot() ? "snapshot" : "volume", metadata::NameOf(first)};
   }
 };
@@ -82,7 +84,10 @@ bool AddRisk(const Risk& risk, const NodesByDomain& domains, Findings& findings)
     return risk.what_if.ExposureOf(risk.table.id(), metadata::Copies::kPlanned, domains, least);
   };
   WhatIf::Exposure exposed = exposure(risk.needed);
-  if (exposed.chains.empty() || risk.what_if.UsesOf(risk.table.id()).empty()) return false;
+  // What is in the trash can be neither changed nor accepted.
+  const auto is_trash = [](const WhatIf::Use& use) { return use.volume->deleted(); };
+  if (exposed.chains.empty() || std::ranges::all_of(risk.what_if.UsesOf(risk.table.id()), is_trash))
+    return false;
   const WhatIf::Exposure lost = exposure(1);
   const bool loses_data = !lost.chains.empty();
   if (loses_data) exposed = lost;

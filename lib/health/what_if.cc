@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/metadata/leader/live/serving_group.h"
+#include "lib/metadata/state/chains/placing.h"
 #include "lib/metadata/state/cluster/sites.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/model/cluster_level.h"
@@ -406,6 +407,17 @@ WhatIfAnswer WhatIf::Answer(const Loss& loss) const {
         "external etcd members may run on the lost hosts: their addresses are no host's");
   }
   if (answer.writes_wait() > 0) answer.add_causes("fewer copies remain than minCopies asks for");
+  for (const auto& [id, table] : state_.tables()) {
+    const auto is_down = [&](const Outcome& outcome) {
+      return std::ranges::any_of(outcome.copies.at(table.id()),
+                                 [](int8_t left) { return left <= 0; });
+    };
+    if (!answer.survives() || !answer.metadata_continues() ||
+        std::ranges::none_of(outcomes, is_down))
+      continue;
+    answer.add_causes(absl::StrCat("chains of ", metadata::NameOfTable(state_, table),
+                                   " would be down; no volume lies on them now"));
+  }
   return answer;
 }
 
@@ -435,7 +447,7 @@ std::set<uint64_t> WhatIf::VolumesOn(uint32_t table, const std::vector<uint32_t>
   std::vector<int8_t> marks(state_.FindTable(table)->chains(), 1);
   for (const uint32_t chain : chains) marks[chain & 0xffff] = 0;
   for (const Use& use : UsesOf(table)) {
-    if (!use.volume->snapshot() && metadata::LeastOn(use, marks, 0) == 0)
+    if (!use.volume->snapshot() && !use.volume->deleted() && metadata::LeastOn(use, marks, 0) == 0)
       volumes.insert(use.volume->id());
   }
   return volumes;

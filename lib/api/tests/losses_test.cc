@@ -166,6 +166,34 @@ TEST_F(LossesTest, APlannedRestartOfEtcdIsANote) {
   EXPECT_FALSE(Status().healthy());
 }
 
+TEST_F(LossesTest, TheTrashCountsAndAnEmptyTemplateIsNoEmergency) {
+  LayOut("----");
+  ASSERT_EQ(Change<PlacementGroupUpdateRequest>("name: 'g' add_disks: 401"), absl::OkStatus());
+  ASSERT_EQ(Change<TemplateCreateRequest>(
+                "name: 'u' replication: 1 place_head: 'g' place_all: 'g' place_tail: 'g'"),
+            absl::OkStatus());
+  EXPECT_TRUE(WhatIf("hosts: 'd'")->survives());
+  EXPECT_THAT(WhatIf("hosts: 'd'")->causes(), ElementsAre(HasSubstr("template u would be down")));
+  cluster.node(4).Kill(/*refused=*/true);
+  cluster.Run(Duration::Seconds(5));
+  const StatusAnswer status = Status();
+  EXPECT_EQ(std::ranges::count(status.findings(), Finding::CRITICAL, &Finding::severity), 0);
+  EXPECT_THAT(status.reasons(), testing::Contains(HasSubstr("template u has no data")));
+  cluster.node(4).Start();
+  Settle();
+
+  metadata::Command keep;
+  keep.mutable_update_settings()->set_trash_retention_seconds(3600);
+  ASSERT_EQ(cluster.Do(keep).status(), absl::OkStatus());
+  ASSERT_TRUE(cluster.CreateVolume("w", "u").ok());
+  ASSERT_EQ(Change<VolumeDeleteRequest>("name: 'w'"), absl::OkStatus());
+  const WhatIfAnswer answer = WhatIf("hosts: 'd'").value();
+  ASSERT_EQ(answer.lose_data(), 1u);
+  EXPECT_THAT(answer.volumes(0).name(), testing::StartsWith("*"));
+  EXPECT_THAT(Status().survival().except(), ElementsAre("host d"));
+  EXPECT_EQ(Risk(), "");
+}
+
 TEST_F(LossesTest, UnknownPartsAreRefused) {
   LayOut("---");
   for (const char* text : {"hosts: 'z'", "disks: 4000", "racks: 'r'", "sites: 'x'", "witness: true",

@@ -53,7 +53,8 @@ int64_t VolumesLacking(const Topology& t, uint32_t table, const std::vector<int8
   }
   return std::ranges::count_if(t.UsesOf(table), [&](const Topology::Use& use) {
     const std::vector<uint32_t>& before = lacking[use.needed];
-    return !use.volume->snapshot() && before[use.first + use.chains] != before[use.first];
+    return !use.volume->snapshot() && !use.volume->deleted() &&
+           before[use.first + use.chains] != before[use.first];
   });
 }
 

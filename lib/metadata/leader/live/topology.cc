@@ -123,12 +123,13 @@ const std::vector<Topology::Use>& Topology::UsesOf(uint32_t table) const {
   std::map<uint32_t, std::vector<Use>>& all = known.emplace();
   if (state == nullptr) return all[table];
   for (const auto& [id, volume] : state->volumes()) {
-    if (volume.deleted()) continue;
+    if (volume.deleted() && !volume.has_trash()) continue;
     const uint64_t chunks = (volume.size_bytes() + kChunkBytes - 1) / kChunkBytes;
     for (const uint64_t lineage : LineagesRead(state->records(), volume)) {
       const storpool::Table& on = *state->FindTable(state->FindLine(lineage)->table());
-      const uint32_t min_copies =
-          lineage == volume.lineage() ? MinCopiesOf(state->records(), volume) : 0;
+      const uint32_t min_copies = lineage == volume.lineage() && !volume.deleted()
+                                      ? MinCopiesOf(state->records(), volume)
+                                      : 0;
       all[on.id()].push_back({&volume, FirstChainOf(lineage, on.chains()),
                               static_cast<uint32_t>(std::min<uint64_t>(chunks, on.chains())),
                               std::max(min_copies, 1u)});

@@ -63,7 +63,7 @@ struct Topology {
   NodeSet NodesOf(const Chain& chain) const;  // that are up, and have a copy
   // Empty for an unknown host.
   NodeSet NodesOfHost(const std::string& host) const;
-  // The first call reads all volumes of `state`.
+  // Also those of the trash. The first call reads all volumes of `state`.
   const std::vector<Use>& UsesOf(uint32_t table) const;
 
   const State* state = nullptr;  // It does not change while this lives. nullptr: there are no uses.
