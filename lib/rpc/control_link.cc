@@ -34,6 +34,13 @@ constexpr Duration kVisitPause = Duration::Seconds(2);
 // Long enough for two lost packets.
 constexpr Duration kFollowerAnswersWithin = Duration::Millis(3500);
 
+ToMetadata ReportOfFollower(const std::string& address, bool is_blocked) {
+  ToMetadata message;
+  message.mutable_suspect()->set_address(address);
+  message.mutable_suspect()->set_silent(is_blocked);
+  return message;
+}
+
 std::optional<uint64_t> TermOf(const FromMetadata& message) {
   if (message.has_registered()) return message.registered().term();
   if (message.has_alive()) return message.alive().term();
@@ -248,7 +255,6 @@ void ControlLink::Send(const ToMetadata& message) {
   who.set_takes_security_orders(options_.on_security_order != nullptr);
   history_.Complete(who);
   is_node_ = who.has_node();
-  for (auto& [address, follower] : followers_) follower.is_reported = false;
   may_visit_ = !who.client().leased();                   // Those are many, and short-lived.
   if (who.client().leased()) return call_->Send(hello);  // It has no id to keep over a restart.
   if (!host_slot_) {
@@ -374,8 +380,12 @@ void ControlLink::OnAddresses(const MetadataAddresses& message) {
   history_.OnAddresses(learned);
   SendVisitor();
   if (!is_node_) return;
-  std::erase_if(followers_,
-                [&](const auto& one) { return std::ranges::count(learned, one.first) == 0; });
+  std::erase_if(followers_, [&](const auto& one) {
+    const bool has_left = std::ranges::count(learned, one.first) == 0;
+    // Another daemon may get its address.
+    if (has_left && one.second.is_reported) Send(ReportOfFollower(one.first, /*is_blocked=*/false));
+    return has_left;
+  });
   for (const std::string& address : learned) {
     if (followers_.contains(address)) continue;
     followers_[address].port =
@@ -390,11 +400,10 @@ void ControlLink::TryFollowers() {
     if (!up_ || address == next_.address) continue;
     follower.port->Try();
     const bool is_blocked = follower.port->is_blocked();
-    if (std::exchange(follower.is_reported, is_blocked) == is_blocked) continue;
-    ToMetadata message;
-    message.mutable_suspect()->set_address(address);
-    message.mutable_suspect()->set_silent(is_blocked);
-    Send(message);
+    // Again each time, because the leader ignores what precedes the end of a registration.
+    if (std::exchange(follower.is_reported, is_blocked) || is_blocked) {
+      Send(ReportOfFollower(address, is_blocked));
+    }
   }
 }
 

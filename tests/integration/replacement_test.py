@@ -57,7 +57,8 @@ class ReplacementTest(unittest.TestCase):
     def wait_protected(self, disks):
         def is_protected():
             status = self.ctl("status") or {}
-            return status.get("healthy") and status["survives"]["anyHost"]
+            return (status.get("healthy") and status["survives"]["anyHost"]
+                    and not status["warnings"])
 
         self.wait("any host may be lost", is_protected)
         self.assertEqual(list(self.ctl("disk", "list")), disks)
