@@ -118,8 +118,8 @@ absl::Status CheckDaemon(const FoundDaemon& daemon, const HostChange& change,
       absl::InvalidArgumentError(
           absl::StrCat(daemon.program, daemon.evidence.empty() ? "" : " (" + daemon.evidence + ")",
                        " would not start: ", cause)),
-      remedy::Make(is_optional ? "correct its settings or take it off this host, and {}"
-                               : "correct its settings, and {}",
+      remedy::Make(absl::StrCat("correct its settings",
+                                is_optional ? " or take it off this host" : "", ", and {}"),
                    {remedy::Do::REPEAT}));
 }
 
