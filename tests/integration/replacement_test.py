@@ -92,12 +92,14 @@ class ReplacementTest(unittest.TestCase):
 
         # The removal cannot end without a new host. That has the same name, and the same drive.
         self.lose(four)
+        self.ctl("detach", "volume", "v", "all", "force", "yes")
         self.ctl("host", "host4", "remove", "force", "noWait")
         self.assertEqual(self.status_of(four), "removing")
         self.join(four, *self.drive("c"))
         self.wait_protected(["101", "202"])
 
         # Only the replacement's copy is left.
+        self.ctl("attach", "volume", "v", "client", "2")
         self.first.kill()
         self.io(four, "read -q -P 7 0 4M")
 
