@@ -46,6 +46,25 @@ void AddNodeCutOff(const HostsView& view, uint32_t node, int64_t since, const st
       .Remedy("if the network works, see {}", {{Do::READ_LOG, {remedy::kNode}}}, subject);
 }
 
+// Whether its whole host has fallen silent so lately that the metadata daemon there could neither
+// report a broken link yet, nor be missed.
+bool MayYetBeCutOff(const HostsView& view, uint32_t node, const std::string& host, Instant now) {
+  constexpr Duration kDaemonReportsWithin = Duration::Seconds(16);
+  const metadata::State& state = view.leader.state();
+  const metadata::LiveView& live = view.leader.live();
+  const auto follows_there = [&host](const MetadataStatusAnswer::Daemon& daemon) {
+    return daemon.host() == host && daemon.runs() && !daemon.leads();
+  };
+  const auto is_silent_there = [&](const auto& entry) {
+    const metadata::PeerFacts facts = live.client(entry.second.id());
+    return entry.second.host() == host && facts.up && now - facts.last_heard > Duration::Seconds(2);
+  };
+  return !host.empty() && !live.node(node).stopped &&
+         now - live.node(node).last_heard < kDaemonReportsWithin &&
+         std::ranges::any_of(view.metadata.daemons(), follows_there) &&
+         std::ranges::any_of(state.clients(), is_silent_there);
+}
+
 void AddNodeDown(const HostsView& view, uint32_t node, const std::vector<uint32_t>& disks,
                  Instant now, Findings& findings) {
   const metadata::Leader& leader = view.leader;
@@ -61,6 +80,18 @@ void AddNodeDown(const HostsView& view, uint32_t node, const std::vector<uint32_
   const std::string ends = "the node is back; " + WhenRebuilt(leader, disks.front(), now);
   if (maintenance == nullptr && IsCutOff(view, node, now)) {
     return AddNodeCutOff(view, node, since, ends, findings);
+  }
+  const std::string host = metadata::HostOfNode(leader.state(), leader.live(), node);
+  if (maintenance == nullptr && MayYetBeCutOff(view, node, host, now)) {
+    findings
+        .Add(Finding::DEGRADED, "node-down", subject,
+             absl::StrCat(subject, " does not answer: ", host, " is down or cut off"))
+        .Because("its host has just fallen silent")
+        .Until(ends)
+        .Since(since)
+        .Remedy("wait some seconds, until metadata can tell which",
+                {Do::WAIT, "storpoolctl explain"});
+    return;
   }
   FindingDraft draft =
       findings

@@ -105,6 +105,17 @@ TEST_F(LossesTest, NoNodeOfASiteThatIsCutOffIsCalledDead) {
   EXPECT_THAT(Status().reasons(), testing::Not(testing::Contains(HasSubstr("node 4 is down"))));
 }
 
+TEST_F(LossesTest, ASilentHostIsNotCalledDeadBeforeItsDaemonCanReport) {
+  LayOut("---");
+  cluster.AddClient(2, "b");
+  Settle();
+  cluster.node(2).mute = cluster.client(2).mute = true;
+  cluster.Run(Duration::Seconds(6));
+  EXPECT_THAT(Status().summary(), HasSubstr("b is down or cut off"));
+  cluster.Run(Duration::Seconds(12));
+  EXPECT_THAT(Status().summary(), HasSubstr("node 2 is down"));
+}
+
 TEST_F(LossesTest, APeerMayReconnectDuringARotation) {
   LayOut("---");
   metadata::Command rotate;
