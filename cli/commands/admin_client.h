@@ -45,6 +45,9 @@ class AdminClient {
   AdminClient(std::vector<std::string> addresses, Connect connect, rpc::Key key = {})
       : AdminClient(std::move(addresses), std::move(connect),
                     [key = std::move(key)](const Lock*) { return key; }) {}
+  // Over a client that needs no key.
+  explicit AdminClient(std::shared_ptr<rpc::AdminClient> client)
+      : find_key_([](const Lock*) { return rpc::Key(); }), client_(std::move(client)) {}
 
   absl::Status Ask(const google::protobuf::Message& request, google::protobuf::Message& answer,
                    int64_t timeout_seconds = kTimeoutSeconds);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <set>
-#include <thread>
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
@@ -14,7 +13,7 @@ namespace storpool::host {
 namespace {
 
 constexpr char kDefaultGroup[] = "default";
-constexpr int64_t kActivationStepMs = 120'000;
+constexpr std::chrono::seconds kActivationStep{120};
 constexpr int64_t kActivationCallMs = 5000;
 constexpr std::chrono::milliseconds kActivationPoll{250};
 
@@ -113,17 +112,17 @@ std::string Activation::FindReason() {
 template <class Request>
 absl::StatusOr<api::AnswerOf<Request>> Activation::Await(
     const std::string& what, const std::function<bool(const api::AnswerOf<Request>&)>& condition) {
-  const rpc::Deadline deadline = rpc::DeadlineIn(kActivationStepMs);
+  const rpc::Deadline deadline = admin_->Now() + kActivationStep;
   for (;;) {
     auto answer = admin_->Ask(Request(), kActivationCallMs);
     SP_RETURN_IF_ERROR(daemons_.Check());
     if (answer.ok() && condition(*answer)) return answer;
-    if (rpc::LeftUntil(deadline) == Duration()) {
+    if (admin_->Now() >= deadline) {
       return absl::DeadlineExceededError(
           absl::StrCat("timed out waiting for ", what, ": ",
                        answer.ok() ? FindReason() : answer.status().message()));
     }
-    std::this_thread::sleep_for(kActivationPoll);
+    admin_->Pause(kActivationPoll);
   }
 }
 

@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -32,7 +33,10 @@ class Activation {
  public:
   // `config` and `daemons` outlive it.
   Activation(const HostLayout& layout, const HostConfig& config, HostDaemons& daemons)
-      : config_(config), daemons_(daemons), admin_(ConnectAsHost(layout, config)) {}
+      : Activation(ConnectAsHost(layout, config), config, daemons) {}
+  Activation(std::shared_ptr<rpc::AdminClient> admin, const HostConfig& config,
+             HostDaemons& daemons)
+      : config_(config), daemons_(daemons), admin_(std::move(admin)) {}
 
   absl::Status AwaitDaemons();
   absl::Status SetRack(const std::string& rack);
@@ -57,7 +61,7 @@ class Activation {
 
   const HostConfig& config_;
   HostDaemons& daemons_;
-  const std::unique_ptr<rpc::AdminClient> admin_;
+  const std::shared_ptr<rpc::AdminClient> admin_;
 };
 
 }  // namespace storpool::host

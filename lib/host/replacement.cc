@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <set>
-#include <thread>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -227,7 +226,7 @@ absl::Status Replacement::HandOver(const std::function<absl::Status()>& place) c
 
 absl::Status Replacement::Drain(uint32_t successor) {
   SP_RETURN_IF_ERROR(SetSoftEject(Disk::SOFT_EJECT_ON));
-  for (int blocked_looks = 0;; std::this_thread::sleep_for(kDrainPoll)) {
+  for (int blocked_looks = 0;; admin_.Pause(kDrainPoll)) {
     SP_ASSIGN_OR_RETURN(const std::optional<DrainProgress> progress,
                         Look(successor, blocked_looks));
     if (!progress) return IsUp(old_) ? absl::OkStatus() : CheckNothingIsLost();

@@ -126,6 +126,8 @@ AdminClient::Connect AdminClient::ConnectWith(Key key) {
   };
 }
 
+void AdminClient::Pause(milliseconds time) { std::this_thread::sleep_for(time); }
+
 std::vector<std::string> AdminClient::addresses() const {
   const std::lock_guard lock(mutex_);
   return addresses_;

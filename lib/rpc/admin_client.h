@@ -87,9 +87,15 @@ class AdminClient {
   AdminClient(std::vector<std::string> metadata, Options options);
   // With the library's settings. It learns the other daemons' addresses from answers.
   explicit AdminClient(const std::vector<std::string>& metadata, const Key& key = {});
+  virtual ~AdminClient() = default;
   static Connect ConnectWith(Key key);
 
-  CallOutcome Send(const Message& request, Message& answer, TimeLimit limit);
+  // The simulator overrides these three. Code that polls the cluster uses the last two, so that it
+  // runs there too.
+  virtual CallOutcome Send(const Message& request, Message& answer, TimeLimit limit);
+  virtual Deadline Now() const { return std::chrono::steady_clock::now(); }
+  virtual void Pause(std::chrono::milliseconds time);
+
   // Gives the pieces of a metadata backup in order, until one is refused.
   CallOutcome SendBackup(const OnPiece& on_piece, TimeLimit limit);
   // Sets `level` to the cluster's feature level. Asks only while it is known to be below `wanted`.
