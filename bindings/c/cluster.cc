@@ -144,7 +144,16 @@ absl::Status sp_cluster::Connect(int64_t timeout_ms) {
   });
 }
 
-absl::Status sp_cluster::StartWithToken(int64_t timeout_ms) {
+absl::StatusOr<storpool::rpc::Key> sp_cluster::AdminKey() const {
+  if (admin_ != nullptr) return key_;
+  if (metadata_.empty()) return absl::InvalidArgumentError("the setting metadata is missing");
+  if (token_.empty()) {
+    if (cluster_file_.empty()) return absl::InvalidArgumentError("set cluster, or token");
+    const auto file = embed::LoadClusterFile(cluster_file_);
+    if (!file.ok()) return absl::InvalidArgumentError(file.status().message());
+    return server::MemberKey(*file, state_folder, server::ParseEncryption(encryption_).value(),
+                             authority_);
+  }
   if (authority_.empty()) {
     return absl::InvalidArgumentError(
         "a token is sent only to a verified server: set authority to a file with the CA "
@@ -152,10 +161,18 @@ absl::Status sp_cluster::StartWithToken(int64_t timeout_ms) {
   }
   const absl::StatusOr<std::string> authority = storpool::env::LoadAuthorities(authority_);
   if (!authority.ok()) return absl::InvalidArgumentError(authority.status().message());
-  key_.word = token_;
-  key_.authority = *authority;
-  key_.authority_path = authority_;
-  key_.says = "libstorpool";
+  storpool::rpc::Key key;
+  key.word = token_;
+  key.authority = *authority;
+  key.authority_path = authority_;
+  key.says = "libstorpool";
+  return key;
+}
+
+absl::Status sp_cluster::StartWithToken(int64_t timeout_ms) {
+  const absl::StatusOr<storpool::rpc::Key> key = AdminKey();
+  if (!key.ok()) return key.status();
+  key_ = *key;
   admin_ = std::make_unique<storpool::capi::AdminClient>(metadata_, key_);
   return admin_->Ask(storpool::AccessStatusRequest(), timeout_ms).status();
 }

@@ -49,6 +49,13 @@ struct sp_cluster {
   void Subscribe(storpool::capi::EventQueue& queue);
   void Unsubscribe(storpool::capi::EventQueue& queue);
 
+  // These two also work before Connect.
+  absl::StatusOr<storpool::rpc::Key> AdminKey() const;
+  std::vector<std::string> metadata_addresses() const {
+    return admin_ ? admin_->addresses() : metadata_;
+  }
+  void Say(std::string_view text) { log_.Log(storpool::env::LogLevel::kInfo, "libstorpool", text); }
+
   // The number of `status`, whose text is kept for sp_cluster_message and sp_last_message.
   int Failed(const absl::Status& status);
   int Failed(int error, std::string_view text);

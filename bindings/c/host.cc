@@ -15,6 +15,7 @@
 #include <thread>
 
 #include "bindings/c/storpool.h"
+#include "lib/env/posix/file_log.h"
 
 namespace storpool::capi {
 namespace {
@@ -175,11 +176,12 @@ absl::Status ForkedError() {
 }
 
 bool HostLog::Enabled(env::LogLevel level) const {
-  return static_cast<int>(level) >= host_logger.level ||
+  return level >= env::LogLevel::kInfo || static_cast<int>(level) >= host_logger.level ||
          (second_ != nullptr && second_->Enabled(level));
 }
 
 void HostLog::Log(env::LogLevel level, std::string_view component, std::string_view text) {
+  if (level >= env::LogLevel::kInfo) tail_.Add(env::FormatLogLine(level, component, text));
   if (second_ != nullptr) second_->Log(level, component, text);
   LogToHost(static_cast<int>(level), component, text);
 }

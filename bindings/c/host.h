@@ -12,6 +12,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "lib/env/log_sink.h"
+#include "lib/env/posix/log_tail.h"
 
 namespace storpool::capi {
 
@@ -61,9 +62,11 @@ class HostLog final : public env::LogSink {
 
   bool Enabled(env::LogLevel level) const override;
   void Log(env::LogLevel level, std::string_view component, std::string_view text) override;
+  std::string Tail() const override { return tail_.Text(); }
 
  private:
   std::unique_ptr<env::LogSink> second_;
+  env::LogTail tail_;  // from kInfo up, also if nobody takes the lines
 };
 
 }  // namespace storpool::capi

@@ -47,6 +47,24 @@ typedef int (*sp_health_visitor)(void* context, const sp_health* health);
 
 int sp_health_stat(sp_cluster* cluster, sp_health_visitor visit, void* context);
 
+/* Something that a report lacks. */
+typedef struct sp_gap {
+  const char* what; /* "node 3 on host3" */
+  const char* cause;
+  sp_remedy remedy;
+} sp_gap;
+
+typedef int (*sp_gap_visitor)(void* context, const sp_gap* gap);
+
+/*
+ * Writes the archive for a bug report to `path`, as "storpoolctl cluster report" does, and then
+ * visits what is missing in it. That is no error, and `visit` may be NULL. Progress is logged.
+ *
+ * `cluster` needs its settings, but no connection, so this also works without a metadata quorum.
+ * SP_EEXIST: `path` exists, and is not an earlier report.
+ */
+int sp_cluster_report(sp_cluster* cluster, const char* path, sp_gap_visitor visit, void* context);
+
 /* ------------------------------------------------------------------------------------- losses */
 
 enum sp_part_kind {

@@ -354,6 +354,22 @@ TEST_F(ClusterTest, ATokenManagesByItsRoleAndOpensNothing) {
   EXPECT_EQ(Cluster::Connect(options).error().code(), kPermissionDenied);
 }
 
+TEST_F(ClusterTest, AReportHasTheLogWithoutALoggerAndNeedsNoConnection) {
+  EXPECT_TRUE(volume_.Open());
+  EXPECT_THAT(cluster_.WriteReport(Path("r.tgz")).value(), IsEmpty());
+  const std::string search = "tar -xzOf " + Path("r.tgz") + " | grep -q 'client: attached db'";
+  EXPECT_EQ(std::system(search.c_str()), 0);
+  EXPECT_THAT(cluster_.WriteReport(Path("a")), FailsWith(kExists, "not a report"));
+
+  sp_cluster* unconnected = sp_cluster_new();
+  sp_cluster_set(unconnected, "metadata", box_.admin_address().c_str());
+  sp_cluster_set(unconnected, "cluster", Remote(box_).cluster_file.c_str());
+  std::remove(Path("r.tgz").c_str());
+  EXPECT_EQ(sp_cluster_report(unconnected, Path("r.tgz").c_str(), nullptr, nullptr), SP_OK);
+  EXPECT_EQ(std::system(search.c_str()), 0);
+  sp_cluster_free(unconnected);
+}
+
 TEST_F(ClusterTest, TheLoggerGetsOurLinesAndThoseOfGrpc) {
   std::string log;
   const auto append = [](void* context, int, const char* component, const char* text) {

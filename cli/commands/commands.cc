@@ -31,7 +31,7 @@ std::vector<Command> AllCommands() {
                         LossCommands,           AccessCommands,         TokenCommands,
                         ProjectCommands,        SecretCommands,         AuditCommands,
                         IscsiListCommands,      IscsiPortalCommands,    IscsiInitiatorCommands,
-                        IscsiTargetCommands}) {
+                        IscsiTargetCommands,    ReportCommands}) {
     std::vector<Command> some = commands();
     all.insert(all.end(), std::make_move_iterator(some.begin()),
                std::make_move_iterator(some.end()));

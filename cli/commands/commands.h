@@ -34,6 +34,7 @@ std::vector<Command> MetadataCommands();
 std::vector<Command> MetadataSharingCommands();
 std::vector<Command> MetadataStatusCommands();
 std::vector<Command> RollbackCommands();
+std::vector<Command> ReportCommands();
 std::vector<Command> DiskCommands();
 std::vector<Command> DiskKeyCommands();
 std::vector<Command> DiskListCommands();

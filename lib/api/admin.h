@@ -196,6 +196,8 @@ class Admin final : public Commands {
   void Call(const DiskProtectRequest& request, Done<ChangeAnswer> done);
   // Always fails: the log belongs to the listeners, whose GuardedCommands answer this.
   void Call(const AuditListRequest& request, Done<AuditListAnswer> done);
+  // Of nodes and clients. GuardedCommands answer for a metadata daemon, which need not lead.
+  void Call(const DaemonReportRequest& request, Done<DaemonReportAnswer> done);
 
   void Call(const JoinTokenCreateRequest& request, Done<JoinTokenCreateAnswer> done);
   void Call(const JoinTokenRedeemRequest& request, Done<JoinTokenRedeemAnswer> done);

@@ -23,6 +23,7 @@ constexpr AdminMethod kAdminMethods[] = {
     {"ServiceForget", kAdmin, kCluster, kLogged, kWithId},
     {"TaskList", kRead, kProject, kQuery, kAlways},
     {"Changes", kRead, kProject, kQuery, kAlways},
+    {"DaemonReport", kAdmin, kCluster, kQuery, kAlways},
 
     {"TrafficList", kRead, kProject, kQuery, kAlways},
     {"GovernorStatus", kRead, kCluster, kQuery, kAlways},

@@ -56,26 +56,47 @@ void GuardedCommands::Run(const google::protobuf::Message& request,
     return ListAudit(*list, std::static_pointer_cast<AuditListAnswer>(answer), std::move(caller),
                      std::move(ended));
   }
+  if (const auto* report = dynamic_cast<const DaemonReportRequest*>(&request);
+      report != nullptr && report->who_case() == DaemonReportRequest::WHO_NOT_SET) {
+    return Report(std::static_pointer_cast<DaemonReportAnswer>(answer), std::move(caller),
+                  std::move(ended));
+  }
   inner_.Run(request, std::move(answer), std::move(caller),
              [leave = *std::move(leave), ended = std::move(ended)](absl::Status outcome) mutable {
                ended(leave(std::move(outcome)));
              });
 }
 
+void GuardedCommands::AskIfAdmin(const std::string& method, metadata::Caller caller, Ended then) {
+  auto check = [method,
+                then = std::move(then)](const absl::StatusOr<AccessStatusAnswer>& access) mutable {
+    if (!access.ok() || access->role() == ACCESS_ROLE_ADMIN) return then(access.status());
+    then(absl::PermissionDeniedError(method + " needs admin: use a token with that role"));
+  };
+  inner_.Call(AccessStatusRequest(), {std::move(check), std::move(caller)});
+}
+
 // Each daemon serves its own log, but only the leader knows whether a token is still valid.
 void GuardedCommands::ListAudit(const AuditListRequest& request,
                                 std::shared_ptr<AuditListAnswer> answer, metadata::Caller caller,
                                 Ended ended) {
-  auto read = [this, request, answer = std::move(answer),
-               ended = std::move(ended)](const absl::StatusOr<AccessStatusAnswer>& access) mutable {
-    if (!access.ok()) return ended(access.status());
-    if (access->role() != ACCESS_ROLE_ADMIN) {
-      return ended(
-          absl::PermissionDeniedError("AuditList needs admin: use a token with that role"));
-    }
-    ended(read_audit_(request, *answer));
+  AskIfAdmin("AuditList", std::move(caller),
+             [this, request, answer = std::move(answer),
+              ended = std::move(ended)](const absl::Status& allowed) mutable {
+               ended(allowed.ok() ? read_audit_(request, *answer) : allowed);
+             });
+}
+
+// Likewise, but the cluster secret is checked here, because a report must work without a leader.
+void GuardedCommands::Report(std::shared_ptr<DaemonReportAnswer> answer, metadata::Caller caller,
+                             Ended ended) {
+  auto tell = [this, answer = std::move(answer),
+               ended = std::move(ended)](const absl::Status& allowed) mutable {
+    if (allowed.ok()) *answer->mutable_report() = own_report_();
+    ended(allowed);
   };
-  inner_.Call(AccessStatusRequest(), {std::move(read), std::move(caller)});
+  if (caller.visitor()->key() == metadata::Visitor::SECRET) return tell(absl::OkStatus());
+  AskIfAdmin("DaemonReport", std::move(caller), std::move(tell));
 }
 
 // A backup changes nothing, but is audited because it contains the cluster's key.

@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <memory>
+#include <string>
 #include <utility>
 
 #include "lib/api/audit.h"
@@ -29,6 +30,8 @@ class GuardedCommands final : public Commands {
         read_audit_(std::move(read_audit)),
         refusals_(refusals) {}
 
+  void set_own_report(std::function<DaemonReport()> report) { own_report_ = std::move(report); }
+
   // Refuses a caller who may send no request of this type, so that it need not be parsed.
   absl::Status Screen(const google::protobuf::Message& empty_request,
                       const metadata::Caller& caller) {
@@ -49,11 +52,15 @@ class GuardedCommands final : public Commands {
                               const metadata::Caller& caller, bool is_audited);
   void ListAudit(const AuditListRequest& request, std::shared_ptr<AuditListAnswer> answer,
                  metadata::Caller caller, Ended ended);
+  void Report(std::shared_ptr<DaemonReportAnswer> answer, metadata::Caller caller, Ended ended);
+  // Calls `then` with OK if the leader knows the caller as an administrator of the whole cluster.
+  void AskIfAdmin(const std::string& method, metadata::Caller caller, Ended then);
 
   Commands& inner_;
   const RecordsNow records_;
   Audit audit_;
   const ReadAudit read_audit_;
+  std::function<DaemonReport()> own_report_ = [] { return DaemonReport(); };
   env::LogSink& refusals_;
 };
 

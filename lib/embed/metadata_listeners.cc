@@ -15,6 +15,7 @@
 #include "lib/rpc/key.h"
 #include "lib/server/config/token_file.h"
 #include "lib/server/listeners/metrics_listener.h"
+#include "lib/server/listeners/own_report.h"
 
 namespace storpool::embed {
 namespace {
@@ -93,7 +94,9 @@ MetadataListeners::MetadataListeners(const MetadataServerOptions& options, const
              std::bind_front(&api::GuardedCommands::Screen, &guarded_),
              [&daemon] { return daemon.addresses(); }),
       backups_(thread.reactor(), guarded_, authenticator_,
-               std::bind_front(&api::GuardedCommands::Screen, &guarded_)) {}
+               std::bind_front(&api::GuardedCommands::Screen, &guarded_)) {
+  guarded_.set_own_report([log = options.log] { return server::OwnReport(*log); });
+}
 
 absl::Status MetadataListeners::MakeCertificate(
     const std::optional<env::InterfaceAddress>& floating) {

@@ -2,6 +2,7 @@
 // warnings and errors, what to do about it.
 #pragma once
 
+#include <string>
 #include <string_view>
 
 namespace storpool::env {
@@ -14,6 +15,8 @@ class LogSink {
   virtual bool Enabled(LogLevel level) const = 0;
   // Any thread.
   virtual void Log(LogLevel level, std::string_view component, std::string_view text) = 0;
+  // The last lines, for a bug report; empty if this sink keeps none. Any thread.
+  virtual std::string Tail() const { return ""; }
 };
 
 }  // namespace storpool::env

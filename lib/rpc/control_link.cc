@@ -253,6 +253,7 @@ void ControlLink::Send(const ToMetadata& message) {
   who.set_takes_addresses(true);
   who.set_takes_stop_order(options_.on_stop != nullptr);
   who.set_takes_security_orders(options_.on_security_order != nullptr);
+  who.set_takes_report_orders(options_.own_report != nullptr);
   history_.Complete(who);
   is_node_ = who.has_node();
   may_visit_ = !who.client().leased();                   // Those are many, and short-lived.
@@ -366,6 +367,7 @@ void ControlLink::OnMessage(uint64_t call, const FromMetadata& message) {
   }
   if (message.has_addresses()) return OnAddresses(message.addresses());
   if (message.has_stop()) return OnStop(message.stop());
+  if (message.has_report()) return OnReportOrder(message.report());
   if (message.has_security() && options_.on_security_order) {
     return options_.on_security_order(message.security());
   }
@@ -409,6 +411,14 @@ void ControlLink::TryFollowers() {
 
 void ControlLink::OnStop(const StopOrder& order) {
   if (options_.on_stop && !std::exchange(is_stopping_, true)) options_.on_stop(order.reason());
+}
+
+void ControlLink::OnReportOrder(const ReportOrder& order) {
+  if (!options_.own_report) return;
+  ToMetadata answer;
+  answer.mutable_report()->set_id(order.id());
+  *answer.mutable_report()->mutable_report() = options_.own_report();
+  Send(answer);
 }
 
 void ControlLink::OnDown(uint64_t call, const absl::Status& reason) {

@@ -42,6 +42,7 @@ struct LinkOptions {
   std::function<SecurityReport()> security_report = nullptr;
   model::HistoryNote history = {};  // from an earlier `on_history`
   control::FollowedHistory::OnNote on_history = nullptr;
+  std::function<DaemonReport()> own_report = nullptr;  // for a bug report
 };
 
 class ControlLink final : public control::MetadataLink {
@@ -68,6 +69,7 @@ class ControlLink final : public control::MetadataLink {
   void OnDown(uint64_t call, const absl::Status& reason);
   void OnAddresses(const MetadataAddresses& message);
   void OnStop(const StopOrder& order);
+  void OnReportOrder(const ReportOrder& order);
   void OnSilence();
   void Leave(std::string reason);
   void SearchOn();

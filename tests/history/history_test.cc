@@ -25,7 +25,8 @@ using Lines = std::vector<std::string>;
 using Names = std::set<std::string>;
 
 const Names kMethodsThatCannotSucceed = {
-    "AuditList",  // The listeners answer it, not Admin.
+    "AuditList",     // The listeners answer it, not Admin.
+    "DaemonReport",  // Fake peers keep no log.
 };
 const Names kKindsThatNeedNotOccur = {
     "digest",        // Only a log that daemons share has one.

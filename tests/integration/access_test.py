@@ -32,7 +32,7 @@ ROLES = {
         ServiceForget TemplateCreate TemplateDelete TemplateUpdate TokenCreate TokenDelete
         TokenList DiskScrub DiskAdd DiskRemove DiskLocate SettingsUpdate MaintenanceSet TrashConfirm
         HostUpdate HostRemove HostForget ClusterShutdown HostEnroll JoinTokenCreate StandbyStatus
-        RiskAccept
+        RiskAccept DaemonReport
         MaintenanceComplete ForgottenAdopt RollbackConfirm MetadataRescan Recover RecoverDiscard
         SecretRotate AccessEncrypt DiskProtect HostRevoke ProjectCreate ProjectUpdate ProjectDelete
         ProjectAssign""",

@@ -25,7 +25,7 @@ _REGISTRY = re.compile(
 _STAND_INS = "third_party/stubs/"
 # Besides the renderer: what runs, configures or has detected systemd.
 _ABOUT_SYSTEMD = ("lib/remedy/render.cc", "lib/host/systemd.cc", "cli/commands/machine_commands.cc",
-                  "cli/commands/setup_commands.cc")
+                  "cli/commands/setup_commands.cc", "lib/report/this_host.cc")
 
 
 def check(tree):

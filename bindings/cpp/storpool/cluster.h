@@ -136,6 +136,11 @@ class Cluster {
     return detail::Single(
         detail::Collect<Health>(detail::ToHealth, sp_health_stat, native_handle()));
   }
+  // Writes the archive for a bug report, and returns what is missing in it.
+  Result<std::vector<ReportGap>> WriteReport(const std::string& path) const {
+    return detail::Collect<ReportGap>(detail::ToReportGap, sp_cluster_report, native_handle(),
+                                      path.c_str());
+  }
   // What if all these were lost at once? Changes nothing.
   Result<LossOutcome> WhatIf(const std::vector<Part>& lost) const {
     std::vector<sp_part> parts;

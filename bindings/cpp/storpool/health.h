@@ -39,6 +39,12 @@ struct Health {
   std::string survives = {};      // "any one host, or either site"
 };
 
+// Something that a report lacks.
+struct ReportGap {
+  std::string what, cause;
+  Remedy remedy;
+};
+
 // Something that can be lost.
 struct Part {
   enum class Kind {
@@ -131,6 +137,9 @@ inline Finding ToFinding(const sp_finding* f) {
 inline Health ToHealth(const sp_health* h) {
   return {h->healthy != 0, h->summary, ToVector(h->findings, h->finding_count, ToFinding),
           h->survives};
+}
+inline ReportGap ToReportGap(const sp_gap* g) {
+  return {g->what, g->cause, {g->remedy.text, g->remedy.commands, g->remedy.machine}};
 }
 inline LossOutcome ToLossOutcome(const sp_outcome* o) {
   const auto convert = [](const sp_affected* a) {

@@ -5,7 +5,9 @@
 #include <algorithm>
 #include <cstdio>
 #include <ctime>
+#include <functional>
 #include <string>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 
@@ -26,7 +28,9 @@ const char* Name(LogLevel level) {
   return "?";
 }
 
-void WriteLogLine(LogLevel level, std::string_view component, std::string_view text) {
+}  // namespace
+
+std::string FormatLogLine(LogLevel level, std::string_view component, std::string_view text) {
   timespec now;
   clock_gettime(CLOCK_REALTIME, &now);
   tm date;
@@ -39,13 +43,18 @@ void WriteLogLine(LogLevel level, std::string_view component, std::string_view t
   // One line is one line, whatever a peer or a file name put into it.
   std::replace(line.begin(), line.end(), '\n', ' ');
   line.push_back('\n');
-  // A log that cannot be written must not stop the service.
-  [[maybe_unused]] const ssize_t written = write(STDERR_FILENO, line.data(), line.size());
+  return line;
 }
 
-}  // namespace
+void FileLog::Write(LogLevel level, std::string_view component, std::string_view text) {
+  std::string line = FormatLogLine(level, component, text);
+  // A log that cannot be written must not stop the service.
+  [[maybe_unused]] const ssize_t written = write(STDERR_FILENO, line.data(), line.size());
+  tail_.Add(std::move(line));
+}
 
-FileLog::FileLog(LogLevel lowest) : lowest_(lowest), limit_(WriteLogLine) {}
+FileLog::FileLog(LogLevel lowest)
+    : lowest_(lowest), limit_(std::bind_front(&FileLog::Write, this)) {}
 
 std::unique_ptr<FileLog> FileLog::ToStderr(LogLevel lowest) {
   return std::unique_ptr<FileLog>(new FileLog(lowest));

@@ -6,12 +6,17 @@
 
 #include <memory>
 #include <mutex>
+#include <string>
 #include <string_view>
 
 #include "lib/env/log_sink.h"
 #include "lib/env/posix/log_limit.h"
+#include "lib/env/posix/log_tail.h"
 
 namespace storpool::env {
+
+// With the current time and a line break.
+std::string FormatLogLine(LogLevel level, std::string_view component, std::string_view text);
 
 class FileLog : public LogSink {
  public:
@@ -21,11 +26,14 @@ class FileLog : public LogSink {
 
   bool Enabled(LogLevel level) const override { return level >= lowest_; }
   void Log(LogLevel level, std::string_view component, std::string_view text) override;
+  std::string Tail() const override { return tail_.Text(); }
 
  private:
   explicit FileLog(LogLevel lowest);
+  void Write(LogLevel level, std::string_view component, std::string_view text);
 
   const LogLevel lowest_;
+  LogTail tail_;
   std::mutex mutex_;  // guards `limit_`
   LogLimit limit_;
 };

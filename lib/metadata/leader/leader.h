@@ -49,6 +49,7 @@
 #include "lib/metadata/leader/peers/read_maps.h"
 #include "lib/metadata/leader/peers/reader_orders.h"
 #include "lib/metadata/leader/peers/registration.h"
+#include "lib/metadata/leader/peers/report_orders.h"
 #include "lib/metadata/leader/peers/restricted_peers.h"
 #include "lib/metadata/leader/peers/security_orders.h"
 #include "lib/metadata/leader/restore/history_guard.h"
@@ -112,6 +113,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   ChangedBlockQueries& changed_block_queries() { return changed_block_queries_; }
   DriveOrders& drive_orders() { return drive_orders_; }
   HostOrders& host_orders() { return host_orders_; }
+  ReportOrders& report_orders() { return report_orders_; }
   HistoryGuard& history_guard() { return history_guard_; }
   const HistoryGuard& history_guard() const { return history_guard_; }
   MetadataCopies& metadata_copies() { return metadata_copies_; }
@@ -189,6 +191,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   SecurityOrders security_orders_{context_};
   ReaderOrders reader_orders_{context_};
   ReadMaps read_maps_{context_};
+  ReportOrders report_orders_{context_};
   RestrictedPeers restricted_peers_{context_,
                                     [this](control::Peer* link) { OnLinkGone(link, false); }};
   // Chains.

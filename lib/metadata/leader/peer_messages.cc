@@ -66,6 +66,8 @@ void Leader::OnLinkMessage(control::Peer* link, const ToMetadata& message) {
       return history_guard_.OnMet(message.met());
     case ToMetadata::kSuspect:
       return ejection_.OnSuspect(*state, message.suspect());
+    case ToMetadata::kReport:
+      return report_orders_.OnAnswer(*state, message.report());
     case ToMetadata::kAttachmentReady:
       return OnAttachmentReady(context_, *state, message.attachment_ready());
     default:

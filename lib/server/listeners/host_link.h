@@ -11,6 +11,7 @@
 #include "lib/rpc/control_link.h"
 #include "lib/server/config/history_file.h"
 #include "lib/server/listeners/host_keyring.h"
+#include "lib/server/listeners/own_report.h"
 
 namespace storpool::server {
 
@@ -37,6 +38,7 @@ absl::StatusOr<rpc::LinkOptions> LinkOptionsOf(const Options& options, const std
   KeepHistory(options.state_folder, options.cluster.uuid, whose, *options.log, link);
   link.on_security_order = [keyring](const SecurityOrder& order) { keyring->Follow(order); };
   link.security_report = [keyring] { return keyring->Report(); };
+  link.own_report = [log = options.log] { return OwnReport(*log); };
   return link;
 }
 

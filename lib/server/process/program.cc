@@ -111,6 +111,11 @@ std::string HelpOfFlags(std::string_view program) {
   return text;
 }
 
+std::string& ParsedSettings() {
+  static auto* const settings = new std::string;
+  return *settings;
+}
+
 }  // namespace
 
 Ending::Ending() {
@@ -210,11 +215,16 @@ void ParseFlags(std::string_view program, std::string_view usage, int argc, char
   argc = static_cast<int>(std::remove_if(argv + 1, argv + argc, takes_config) - argv);
   if (const absl::Status set = SetFlags(program); !set.ok()) std::exit(StartFailed(program, set));
   const std::vector<char*> left = absl::ParseCommandLine(argc, argv);
+  for (const auto& [name, flag] : FlagsOfDaemon()) {
+    absl::StrAppend(&ParsedSettings(), SettingOf(program, name), "=", flag->CurrentValue(), "\n");
+  }
   if (left.size() < 2) return;
   std::exit(StartFailed(program, absl::InvalidArgumentError(absl::StrCat(
                                      "\"", left[1], "\" is not a flag; join a value to its ",
                                      "flag, --flag=VALUE, without spaces; see --help"))));
 }
+
+const std::string& SettingsAtStart() { return ParsedSettings(); }
 
 absl::StatusOr<uint16_t> TakeId(std::string_view text, uint16_t min, uint16_t max) {
   const std::string range = absl::StrCat(min, "..", max);

@@ -47,6 +47,8 @@ inline constexpr char kRunnerVariable[] = "LIBSTORPOOL_RUNNER";
 // and the flags of daemons/, --version the release; both end the program, with exit code 0. What is
 // not understood ends it with 1, and is named.
 void ParseFlags(std::string_view program, std::string_view usage, int argc, char** argv);
+// The value that ParseFlags has given to each flag, as lines of a settings file.
+const std::string& SettingsAtStart();
 
 // The id of a node or client, as --id or SP_OURID says it, within `min` and `max`. Errors name
 // both.

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/metadata/leader/live/sections.h"
+#include "lib/metadata/leader/peers/report_orders.h"
 #include "lib/metadata/state/access/restricted_hosts.h"
 
 namespace storpool::metadata {
@@ -35,6 +36,7 @@ std::optional<MessageClass> ClassOf(ToMetadata::MessageCase kind) {
     case ToMetadata::kAttachmentReady:
     case ToMetadata::kSnapshotHeld:
     case ToMetadata::kSnapshotReleased:
+    case ToMetadata::kReport:
       return MessageClass::kPasses;
     case ToMetadata::kController:
     case ToMetadata::kVisit:
@@ -81,6 +83,7 @@ std::optional<MessageClass> ClassOf(FromMetadata::MessageCase kind) {
     case FromMetadata::kWriterLease:
     case FromMetadata::kHostKey:
     case FromMetadata::kGrants:
+    case FromMetadata::kReport:
     case FromMetadata::kSide:
       return MessageClass::kPasses;
     case FromMetadata::kController:
@@ -135,7 +138,8 @@ absl::StatusOr<ToMetadata> RestrictedLink::Screen(const ToMetadata& message) {
     ScreenHeartbeat(*screened.mutable_heartbeat());
   } else if (message.has_subscribe()) {
     SP_RETURN_IF_ERROR(ScreenSubscribe(message.subscribe()));
-  } else if (screened.ByteSizeLong() > kKeptMessageBytesMax) {
+  } else if (screened.ByteSizeLong() >
+             (message.has_report() ? ReportOrders::kBytesMax : kKeptMessageBytesMax)) {
     return absl::PermissionDeniedError(absl::StrCat("sent too long a message '", kind, "'"));
   }
   if (message.has_register_()) SP_RETURN_IF_ERROR(ScreenRegister(*screened.mutable_register_()));
