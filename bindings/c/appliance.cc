@@ -12,6 +12,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "bindings/c/arguments.h"
 #include "bindings/c/host.h"
 #include "bindings/c/rocksdb_exit.h"
@@ -255,6 +256,15 @@ int sp_appliance_join_cluster(sp_appliance* appliance, const char* directory, co
     host::HostSetupOptions setup = appliance->setup;
     setup.token = Text(token);
     return Appliance::OpenHost(appliance->options, setup);
+  });
+}
+
+int sp_appliance_continue_cluster(sp_appliance* appliance, const char* directory,
+                                  const char* without) {
+  return Start(appliance, directory, [=] {
+    return Appliance::ContinueHost(appliance->options,
+                                   absl::StrSplit(Text(without), ',', absl::SkipEmpty()),
+                                   appliance->setup.force);
   });
 }
 

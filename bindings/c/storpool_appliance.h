@@ -127,6 +127,19 @@ int sp_appliance_join_cluster(sp_appliance* appliance, const char* directory, co
  */
 int sp_appliance_join_as_witness(sp_appliance* appliance, const char* directory, const char* token);
 
+/*
+ * Restarts a surviving host after metadata has lost its quorum for good, as "storpoolctl cluster
+ * continue" does. `without` names the lost hosts, separated by commas; they must be off, and stay
+ * off. With NULL it changes nothing, and its error names the hosts that do not answer and the
+ * volumes that may lose writes. Volumes whose current data only the lost hosts have stay down.
+ *
+ * The setting "force" gives that data up, and takes NULL to mean all hosts that do not answer.
+ * SP_EBUSY: metadata has a quorum, or a lost host answers. It can be repeated until all volumes
+ * serve. Later starts use the host's usual call.
+ */
+int sp_appliance_continue_cluster(sp_appliance* appliance, const char* directory,
+                                  const char* without);
+
 #define SP_JOIN_TOKEN_MAX 4097
 
 /*

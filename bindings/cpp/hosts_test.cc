@@ -93,6 +93,27 @@ TEST_F(HostsTest, TwoWithAWitnessSurviveTheFirst) {
   EXPECT_EQ(ReadBlock(volume), Block('a'));
 }
 
+TEST_F(HostsTest, OneContinuesWithoutTheOtherAndTheWitness) {
+  const auto go_on = [this](const std::vector<std::string>& lost) {
+    return Appliance::ContinueCluster(Path("box2"), lost, Options(2));
+  };
+  {
+    const Appliance first = Start(1).value();
+    token_ = first.CreateJoinToken().value();
+    std::optional<Appliance> second = Start(2).value();
+    const Appliance witness = Appliance::JoinAsWitness(token_, Path("w"), Options(3)).value();
+    const Volume volume = first.cluster().EnsureVolume("db", 64_MiB, "default").value();
+    volume.Open().value().Write(0, Block('a')).value();
+    Await([&] { return second->cluster().GetHealth().value().survives == "any one host"; });
+    EXPECT_THAT(go_on({"box1"}), FailsWith(ErrorCode::kBusy, "has a quorum"));
+  }
+  EXPECT_THAT(go_on({}), FailsWith(ErrorCode::kBusy, "stay off: box1, box3"));
+  const Appliance second = go_on({"box1", "box3"}).value();
+  const Volume volume = second.cluster().GetVolume("db").value();
+  volume.Open().value().Write(4_KiB, Block('b')).value();
+  EXPECT_EQ(ReadBlock(volume), Block('a'));
+}
+
 TEST_F(HostsTest, ABadTokenChangesNothing) {
   EXPECT_THAT(Start(2).error().what(), testing::HasSubstr("token is invalid"));
   EXPECT_TRUE(std::filesystem::is_empty(Path("")));

@@ -1,4 +1,4 @@
-// cluster create, join, run, renumber, leave: from bare hosts to a cluster.
+// cluster create, join, run, renumber, continue, leave: from bare hosts to a cluster.
 #include <unistd.h>
 
 #include <algorithm>
@@ -20,11 +20,12 @@
 #include "lib/embed/disks/disk_key.h"
 #include "lib/host/activation.h"
 #include "lib/host/admission.h"
+#include "lib/host/continuation.h"
 #include "lib/host/leave.h"
 #include "lib/host/renumber.h"
 #include "lib/host/setup.h"
 #include "lib/host/supervisor.h"
-#include "lib/remedy/remedy.h"
+#include "lib/remedy/refusal.h"
 #include "lib/server/config/settings.h"
 #include "lib/server/process/program.h"
 
@@ -297,6 +298,66 @@ absl::StatusOr<Output> Renumber(Session& session, const Arguments& arguments,
   return work.Finish(config);
 }
 
+void DescribeContinued(const host::Continued& done, Output& output) {
+  const host::Resumed& resumed = done.resumed;
+  output.text =
+      absl::StrCat("Cluster ", done.config.cluster.name, " continues",
+                   done.lost.empty() ? "" : " without ", host::NameSome(done.lost), ".\n");
+  if (!resumed.still_down.ok())
+    absl::StrAppend(&output.text, "But ", resumed.still_down.message(), ".\n");
+  if (!resumed.given_up.empty()) {
+    absl::StrAppend(&output.text, "Check the file systems: ", resumed.given_up, ".\n");
+  }
+  output.data.update({{"givenUp", resumed.given_up},
+                      {"stillDown", std::string(resumed.still_down.message())},
+                      {"nextSteps", json::Json::array()}});
+  if (!resumed.next_steps.empty()) output.text += "Next:\n";
+  for (const remedy::Remedy& step : resumed.next_steps) {
+    absl::StrAppend(&output.text, "  - ", remedy::Format(step, "      "), "\n");
+    output.data["nextSteps"].push_back(
+        {{"text", step.text()}, {"commands", json::ArrayOf(step.commands())}});
+  }
+}
+
+absl::StatusOr<Output> ContinueAlone(Session& session, const Arguments& arguments,
+                                     const host::HostLayout& layout) {
+  HostWork work(session, arguments, layout);
+  World& world = session.world;
+  host::ContinueOptions options;
+  for (const Arguments::Value& host : arguments.All("without"))
+    options.without.push_back(host.text);
+  options.force = arguments.Has("force");
+  options.dry_run = session.options.dry_run;
+  bool has_declined = false;
+  if (!session.options.batch && world.in_is_terminal && world.err_is_terminal) {
+    options.confirm = [&](const std::string& question) {
+      has_declined = !Confirmed(session, question);
+      return !has_declined;
+    };
+  }
+  options.on_step = std::bind_front(&HostWork::OnStep, &work);
+  options.on_note = [&](const std::string& lines) {
+    work.output.text += lines;
+    if (!options.dry_run) world.err << lines << std::flush;
+  };
+  const auto done = host::ContinueCluster(layout, options, work.daemons());
+  if (!done.ok()) {
+    Runner runner;
+    runner.set_kind(host::UsesSystemd(layout) ? Runner::SYSTEMD : Runner::CLUSTER_RUN);
+    runner.set_directory(layout.user ? "" : layout.state);
+    const auto render = [&runner](remedy::Remedy& one) { one = remedy::RenderedFor(runner, one); };
+    return has_declined && absl::IsCancelled(done.status())
+               ? Declined()
+               : remedy::RenderForCaller(remedy::RenderForHosts(done.status(), render), runner);
+  }
+  work.output.data.update({{"lost", done->lost}, {"volumesAtRisk", done->volumes_at_risk}});
+  if (!options.dry_run) DescribeContinued(*done, work.output);
+  // In the foreground, an error would end the daemons and with them the volumes that serve.
+  Output output = work.Finish(done->config);
+  if (!done->resumed.still_down.ok() && !output.then) return done->resumed.still_down;
+  return output;
+}
+
 absl::StatusOr<Output> RunHost(Session& session, const Arguments& arguments,
                                const host::HostLayout& layout) {
   const absl::StatusOr<host::HostConfig> config = host::LoadHostConfig(layout);
@@ -329,6 +390,20 @@ absl::StatusOr<Output> LeaveHost(Session&, const Arguments& arguments,
                          : absl::StrCat("OK\nthe disks are unchanged; the configuration, with its "
                                         "credentials, is now in ",
                                         *archive, "\n"));
+}
+
+Command ContinueCommand() {
+  return {.pattern = "cluster continue",
+          .summary = "Continue from this host after metadata has lost its quorum for good",
+          .parameters = ContinueParameters(),
+          .may_dry_run = true,
+          .details =
+              "Run it on one surviving host, and only if the lost hosts are off and stay off. "
+              "It names the volumes that may lose writes, and asks. It then restores metadata, "
+              "and reopens the volumes. Without systemd, stop the daemons first; it then stays "
+              "in the foreground. If it is interrupted, repeat it.",
+          .example = "cluster continue without host2 host3",
+          .run = OnThisHost<ContinueAlone>};
 }
 
 }  // namespace
@@ -384,6 +459,7 @@ std::vector<Command> SetupCommands() {
            "stop them first, and it then stays in the foreground. If it is interrupted, repeat it.",
        .example = "cluster renumber address 10.0.1.3",
        .run = OnThisHost<Renumber>},
+      ContinueCommand(),
       {.pattern = "cluster leave",
        .summary = "Disable the daemons of a removed host and move its configuration aside",
        .parameters = {{.word = "force",

@@ -55,6 +55,18 @@ Parameter NoRestartParameter() {
           .help = "In the foreground: leaves a failed daemon stopped, for failure drills."};
 }
 
+std::vector<Parameter> ContinueParameters() {
+  return {{.word = "without",
+           .value = "HOST",
+           .help = "The lost hosts; default: those that do not answer. Without a terminal, this "
+                   "confirms their loss.",
+           .repeated = true},
+          {.word = "force",
+           .kind = Kind::kFlag,
+           .help = "Does not ask, and gives up current data that only the lost hosts have."},
+          HostDirectoryParameter()};
+}
+
 std::vector<Parameter> SetupParameters(bool creates) {
   std::vector<Parameter> parameters = {
       {.word = "disks",

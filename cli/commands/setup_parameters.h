@@ -11,5 +11,6 @@ Parameter HostDirectoryParameter();
 Parameter NoRestartParameter();
 // Of `cluster create`, or else of `cluster join`.
 std::vector<Parameter> SetupParameters(bool creates);
+std::vector<Parameter> ContinueParameters();
 
 }  // namespace storpool::cli

@@ -88,7 +88,8 @@ std::vector<Topic> ClusterTopics() {
       {{"disaster recovery", "recovery"},
        "Run explain first: it names the recovery command that applies. The procedures are in "
        "docs/operations/disaster-recovery.md.",
-       {"explain", "recover", "metadata restore FILE FOLDER", "metadata adoptAll"}},
+       {"explain", "recover", "cluster continue", "metadata restore FILE FOLDER",
+        "metadata adoptAll"}},
       {{"authentication", "auth", "security", "tls"},
        "A locked cluster requires TLS and either a token or the cluster file.",
        {"access status", "access lock", "token NAME create", "access authority"}},

@@ -174,7 +174,7 @@ const std::vector<OptionText>& OptionTexts() {
       {"-M", "Multi-cluster mode: accepted; there is one cluster."},
       {"--watch",
        "Refreshes a status until its work is finished: resync, relocation, deletion, fill."},
-      {"--dry-run", "For cluster create, join and renumber: checks the host and prints the plan."},
+      {"--dry-run", "For the cluster commands that change this host: checks, and prints the plan."},
       {"-h", "As --help."},
       {"--help", "Help for the given command or topic."},
       {"--version", "Prints the release."},

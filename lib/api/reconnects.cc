@@ -13,10 +13,13 @@ namespace {
 
 // A retirement can end a connection twice: at metadata, and then at the peer.
 constexpr int kRepeatsMax = 2;
+// Restore mode lasts five seconds at least, and a newer state begins it anew.
+constexpr Duration kRestoreReportsTime = Duration::Seconds(15);
 
 struct NeededPeers {
   std::set<uint32_t> nodes;
   std::set<uint32_t> clients;
+  bool reports = false;  // of the nodes that are up, for which restore mode waits
 };
 
 template <class... Requests>
@@ -75,10 +78,14 @@ NeededPeers PeersNeededBy(const google::protobuf::Message& request, const metada
     forget->has_client() ? needed.clients.insert(forget->client())
                          : needed.nodes.insert(forget->node());
   }
+  const auto* confirm = dynamic_cast<const RollbackConfirmRequest*>(&request);
+  const bool confirms = confirm != nullptr && !confirm->keep_this_side();
+  needed.reports =
+      state.cluster().restoring() && (confirms || IsRequestOf<ServiceForgetRequest>(request));
   if (needs_clients) {
     for (const auto& [id, client] : state.clients()) needed.clients.insert(client.id());
   }
-  if (needs_all || MayMoveVolume(request) ||
+  if (needs_all || needed.reports || MayMoveVolume(request) ||
       IsRequestOf<DiskScrubRequest, DiskAddRequest, DiskRemoveRequest, DiskLocateRequest,
                   SpaceListRequest, TrashListRequest, SnapshotChangesRequest, RecoverRequest,
                   RecoverStatusRequest, WhatIfRequest, MaintenanceStatusRequest,
@@ -114,6 +121,9 @@ struct PeersCommand {
       return leader.state().FindClient(id) != nullptr &&
              MayBeBackSoon(leader, clock, leader.live().client(id));
     };
+    const auto is_up = [this](uint32_t id) { return leader.live().node(id).up; };
+    if (needed.reports && std::ranges::any_of(leader.state().cluster().restore_waits_for(), is_up))
+      return true;
     return std::ranges::any_of(needed.nodes, node_is) ||
            std::ranges::any_of(needed.clients, client_is);
   }
@@ -148,7 +158,8 @@ void RunWhenConnected(const std::shared_ptr<PeersCommand>& command) {
     command->needed = PeersNeededBy(*command->request, state);
     return !command->HasPeerReconnecting();
   };
-  command->leader.WaitUntil(may_run, kReconnectTime, run, command->caller);
+  command->leader.WaitUntil(may_run, command->needed.reports ? kRestoreReportsTime : kReconnectTime,
+                            run, command->caller);
 }
 
 }  // namespace

@@ -2,7 +2,8 @@
 // the retirement of a secret and under a new leader.
 //
 // Invariants: a command waits only for peers that it still needs, and only until kReconnectTime
-// after their connection ended. A command that changes the log runs once.
+// after their connection ended. In restore mode, commands that end or confirm it also wait a
+// while for the reports of the nodes that are up. A command that changes the log runs once.
 #pragma once
 
 #include <cstdint>

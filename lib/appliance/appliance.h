@@ -46,6 +46,10 @@ class Appliance {
   // Sets up or restarts a host, as `storpoolctl cluster create ... directory DIR` and `join` do.
   static absl::StatusOr<std::unique_ptr<Appliance>> OpenHost(const ApplianceOptions& options,
                                                              host::HostSetupOptions setup);
+  // Restarts a host as `storpoolctl cluster continue` does.
+  static absl::StatusOr<std::unique_ptr<Appliance>> ContinueHost(const ApplianceOptions& options,
+                                                                 std::vector<std::string> lost,
+                                                                 bool force);
   virtual ~Appliance();
 
   // Any thread, like all that follows.

@@ -15,6 +15,7 @@
 #include "lib/embed/disks/disk_key.h"
 #include "lib/embed/option_checks.h"
 #include "lib/host/activation.h"
+#include "lib/host/continuation.h"
 #include "lib/host/disks.h"
 #include "lib/host/growth.h"
 #include "lib/metadata/state/cluster/enrollment.h"
@@ -67,6 +68,26 @@ class Clustered final : public Appliance, private host::HostDaemons {
     setup.on_warning = [this](const std::string& text) { Log(env::LogLevel::kWarning, text); };
     SP_RETURN_IF_ERROR(remedy::RenderForCaller(host::SetUpHost(layout_, setup, *this).status(),
                                                remedy::RunnerOfProcess()));
+    return FinishSetUp();
+  }
+
+  // Volumes that stay down are no reason to keep the others from serving.
+  absl::Status Continue(host::ContinueOptions options) {
+    is_member_ = true;
+    options.on_step = [this](const std::string& step) { Log(env::LogLevel::kInfo, step); };
+    options.on_note = [this](const std::string& text) { Log(env::LogLevel::kWarning, text); };
+    const absl::StatusOr<host::Continued> done = host::ContinueCluster(layout_, options, *this);
+    SP_RETURN_IF_ERROR(remedy::RenderForCaller(done.status(), remedy::RunnerOfProcess()));
+    if (const absl::Status& down = done->resumed.still_down; !down.ok()) {
+      Log(env::LogLevel::kError,
+          std::string(remedy::RenderForCaller(down, remedy::RunnerOfProcess()).message()));
+    }
+    for (const remedy::Remedy& step : done->resumed.next_steps)
+      options.on_note(remedy::Format(step, "  "));
+    return FinishSetUp();
+  }
+
+  absl::Status FinishSetUp() {
     SP_ASSIGN_OR_RETURN(const MetadataStatusAnswer status, admin_->Ask(MetadataStatusRequest()));
     access_.metadata.clear();
     for (const auto& daemon : status.daemons()) access_.metadata.push_back(daemon.address());
@@ -217,17 +238,32 @@ class Clustered final : public Appliance, private host::HostDaemons {
   std::unique_ptr<embed::NodeServer> node_;
 };
 
-}  // namespace
-
-absl::StatusOr<std::unique_ptr<Appliance>> Appliance::OpenHost(const ApplianceOptions& options,
-                                                               host::HostSetupOptions setup) {
+absl::StatusOr<std::unique_ptr<Clustered>> MakeClustered(const ApplianceOptions& options) {
   if (options.directory.empty())
     return absl::InvalidArgumentError("an appliance needs a directory");
   SP_RETURN_IF_ERROR(server::CheckHeadroom(5));  // metadata and its standby, the node, two clients
   SP_ASSIGN_OR_RETURN(host::HostLayout layout,
                       host::HostLayout::Of(AbsolutePath(options.directory)));
-  auto host = std::make_unique<Clustered>(options, std::move(layout));
+  return std::make_unique<Clustered>(options, std::move(layout));
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<Appliance>> Appliance::OpenHost(const ApplianceOptions& options,
+                                                               host::HostSetupOptions setup) {
+  SP_ASSIGN_OR_RETURN(std::unique_ptr<Clustered> host, MakeClustered(options));
   SP_RETURN_IF_ERROR(host->SetUp(std::move(setup)));
+  return host;
+}
+
+absl::StatusOr<std::unique_ptr<Appliance>> Appliance::ContinueHost(const ApplianceOptions& options,
+                                                                   std::vector<std::string> lost,
+                                                                   bool force) {
+  SP_ASSIGN_OR_RETURN(std::unique_ptr<Clustered> host, MakeClustered(options));
+  host::ContinueOptions how;
+  how.without = std::move(lost);
+  how.force = force;
+  SP_RETURN_IF_ERROR(host->Continue(std::move(how)));
   return host;
 }
 

@@ -337,29 +337,32 @@ Findings OfRestoration(const metadata::Leader& leader) {
   const metadata::ClusterRecord& cluster = leader.state().cluster();
   if (!cluster.restoring() || cluster.restore_waits_for().empty()) return findings;
   const auto& nodes = cluster.restore_waits_for();
-  const auto absent =
-      std::ranges::find_if(nodes, [&](uint32_t node) { return !leader.live().node(node).up; });
-  std::vector<uint32_t> awaited(nodes.begin(), nodes.end());
-  if (absent != nodes.end()) {  // Nobody should forget one that is there.
-    std::erase_if(awaited, [&](uint32_t node) { return leader.live().node(node).up; });
+  // One that was up may only need a moment to find the restored metadata.
+  std::vector<uint32_t> absent;
+  for (const uint32_t id : nodes) {
+    const Node* node = leader.state().FindNode(id);
+    if (!leader.live().node(id).up && (node == nullptr || !node->up())) absent.push_back(id);
   }
   FindingDraft draft = findings.Add(
       Finding::CRITICAL, "restoring", "metadata",
       absl::StrCat(cluster.restored_version() == 0 ? "restored from a backup" : "in restore mode",
-                   ": waits for node ", absl::StrJoin(awaited, ", "),
-                   " to register; use 'service node ID forget' if a node is permanently lost"));
+                   absent.empty()
+                       ? ": waits for the nodes to report their disks"
+                       : absl::StrCat(": waits for node ", absl::StrJoin(absent, ", "),
+                                      " to register; use 'service node ID forget' if a node is "
+                                      "permanently lost")));
   draft
       .Because(
           "nodes may have newer state than the backup, so changes are blocked until all have "
           "registered; meanwhile tokens that were deleted after the backup may still read")
       .Until("every known node has registered, or is forgotten");
-  if (absent == nodes.end()) {
+  if (absent.empty()) {
     draft.Remedy(
         "wait until their disks are open; unlock a locked disk, or restart its node without it",
         {Do::WAIT});
     return findings;
   }
-  const std::string node = Subject("node", *absent);
+  const std::string node = Subject("node", absent.front());
   const remedy::Step apply("storpoolctl secret apply FILE");
   draft.Remedy("start it", {{Do::RESTART, {remedy::kNode}}}, node)
       .Remedy(
@@ -367,7 +370,7 @@ Findings OfRestoration(const metadata::Leader& leader) {
           "with an older one, metadata accepts a retired secret",
           {apply.At(node), apply.At("metadata")})
       .Remedy("only if it is permanently lost, forget it: volumes lose the writes that only it had",
-              {{"storpoolctl service node $0 forget", *absent}});
+              {{"storpoolctl service node $0 forget", absent.front()}});
   return findings;
 }
 

@@ -111,9 +111,18 @@ std::vector<Finding::Remedy> RemediesForStall(const MetadataStatusAnswer& status
                                     ", or fix the network, for", silent),
       {Do::REPAIR_HOST, Do::REPAIR_NETWORK})};
   if (status.folder().empty()) return remedies;
+  if (status.etcd_is_own()) {
+    remedies.push_back(remedy::Make(
+        "only if most metadata hosts are lost for good and stay off: continue without them, which "
+        "loses any writes that they made alone; this names the volumes, and asks",
+        {"storpoolctl cluster continue"}, machine));
+  }
+  // Only `cluster create` and `cluster join` lead to this runner.
+  if (status.etcd_is_own() && status.runner().kind() == Runner::CLUSTER_RUN) return remedies;
   remedies.push_back(remedy::Make(
-      "only if etcd cannot be brought back: make sure that all other metadata daemons stay off, "
-      "and continue from this one alone",
+      absl::StrCat(status.etcd_is_own() ? "on a host that was set up by hand, and " : "",
+                   "only if etcd cannot be brought back: make sure that all other metadata daemons "
+                   "stay off, and continue from this one alone"),
       WhileStopped(RestoreSteps(status.folder())), machine));
   return remedies;
 }
@@ -213,7 +222,7 @@ void AddShareWarning(const std::string& folder, MetadataStatusAnswer& status) {
       {"metadata has only one daemon since its restore: 'metadata share' lets others join",
        "a restored daemon runs alone",
        absl::StrCat("its log is shared again, or you delete ", path, "/was-shared"),
-       "share its log, then add two daemons (docs/operations/high-availability.md)",
+       "share its log, then add two daemons (docs/operations/manual-setup.md)",
        WhileStopped({{"storpoolctl metadata share $0", folder}}), status.daemons(0).address()},
       status);
 }

@@ -1,7 +1,6 @@
 #include "lib/host/renumber.h"
 
 #include <algorithm>
-#include <filesystem>
 #include <memory>
 #include <optional>
 
@@ -9,12 +8,12 @@
 #include "absl/strings/str_join.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
-#include "lib/env/posix/durable_file.h"
 #include "lib/env/posix/file_log.h"
 #include "lib/env/posix/host.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/host/activation.h"
 #include "lib/host/disk_keys.h"
+#include "lib/host/metadata_directory.h"
 #include "lib/host/network.h"
 #include "lib/model/cluster_level.h"
 #include "lib/remedy/refusal.h"
@@ -74,8 +73,6 @@ class Renumbering {
   enum class Folder { kStays, kMovesItsEtcd, kIsRestored, kIsSetAside };
 
   const std::string& folder() const { return before_.metadata_folder; }
-  std::string restored() const { return folder() + ".restored"; }
-  static bool HasStore(const std::string& path) { return !embed::CheckNoStore(path).ok(); }
 
   absl::Status ChooseAddresses() {
     config_ = before_;
@@ -109,7 +106,7 @@ class Renumbering {
     const bool has_store = !folder().empty() && HasStore(folder());
     if (has_store) {
       SP_ASSIGN_OR_RETURN(log_, server::LoadMetadataLogFile(folder()));
-    } else if (!folder().empty() && HasStore(restored())) {
+    } else if (!folder().empty() && HasStore(RestoredFolder(folder()))) {
       return ContinueAlone(Folder::kIsRestored);
     }
     const server::OwnMember* member = log_ && log_->etcd.own ? &*log_->etcd.own : nullptr;
@@ -227,7 +224,8 @@ class Renumbering {
           Step("Restore metadata from " + folder() + ", to run alone until other hosts join",
                [&] { return Restore(); }));
     } else if (becomes_ == Folder::kIsSetAside) {
-      SP_RETURN_IF_ERROR(Step("Move " + folder() + " aside", [&] { return SetAside(); }));
+      SP_RETURN_IF_ERROR(
+          Step("Move " + folder() + " aside", [&] { return SetFolderAside(folder()); }));
     }
     // The cluster keeps no address of a restricted host.
     const std::string own = config_.cluster.is_restricted() ? "" : "the address " + ip_ + " and ";
@@ -251,21 +249,10 @@ class Renumbering {
   }
 
   absl::Status Restore() {
-    if (HasStore(folder())) {
-      std::error_code ignored;  // What remains makes the next call fail.
-      std::filesystem::remove_all(restored(), ignored);
-      SP_RETURN_IF_ERROR(embed::RestoreMetadata(folder(), restored()));
-      SP_RETURN_IF_ERROR(SetAside());
-    }
-    return env::RenameDurably(restored(), folder());
-  }
-
-  absl::Status SetAside() {
-    std::string aside;
-    for (int number = 1; aside.empty() || PathExists(aside); ++number) {
-      aside = absl::StrCat(folder(), ".former", number);
-    }
-    return env::RenameDurably(folder(), aside);
+    if (!HasStore(folder())) return ReplaceFolder(folder(), nullptr);
+    return ReplaceFolder(folder(), [this](const std::string& restored) {
+      return embed::RestoreMetadata(folder(), restored);
+    });
   }
 
   absl::Status Start() {

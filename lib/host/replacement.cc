@@ -14,6 +14,7 @@
 #include "lib/chunkstore/usable_size.h"
 #include "lib/embed/disks/drive_contents.h"
 #include "lib/env/posix/background_call.h"
+#include "lib/host/resumption.h"
 #include "lib/remedy/refusal.h"
 
 namespace storpool::host {
@@ -23,7 +24,6 @@ constexpr std::chrono::milliseconds kDrainPoll{500};
 // The relocator's reason for waiting may predate the new disk, or a report of free space.
 constexpr int kBlockedLooksMax = 60;
 constexpr int64_t kReleaseMs = 60'000;  // longer than metadata waits for the node
-constexpr size_t kVolumesNamedMax = 20;
 
 bool IsUp(const DiskInfo& info) { return info.disk().state() == Disk::UP; }
 
@@ -34,14 +34,6 @@ bool SharesGroup(const DiskInfo& one, const DiskInfo& other) {
 
 uint64_t SpaceForMoves(uint64_t usable_bytes, uint64_t free_bytes) {
   return free_bytes - std::min(free_bytes, usable_bytes / kRelocationReserveParts);
-}
-
-std::string SomeOf(std::vector<std::string> names) {
-  if (const size_t all = names.size(); all > kVolumesNamedMax) {
-    names.resize(kVolumesNamedMax);
-    names.push_back(absl::StrCat("and ", all - kVolumesNamedMax, " more"));
-  }
-  return absl::StrJoin(names, ", ");
 }
 
 // A copy leaves a chain only when all others serve. This disk's copies have no other place.
@@ -103,7 +95,7 @@ absl::Status Replacement::CheckNothingIsLost() {
   others.erase(id());
   const absl::Status refusal =
       OfDisk(id(), absl::StrCat("is out, and no other current copy is up for data of ",
-                                SomeOf(given_up_), "; bring back this disk",
+                                NameSome(given_up_), "; bring back this disk",
                                 others.empty() ? "" : " or disk ", absl::StrJoin(others, ", ")));
   return remedy::Advise(
       refusal, remedy::Option("if that is impossible, {} to give up this copy", {"force", "yes"}));
@@ -246,7 +238,7 @@ absl::Status Replacement::Finish(uint32_t successor, const std::function<absl::S
   }
   const std::string text =
       absl::StrCat(IsUp(old_) ? "Release and forget disk " : "Forget disk ", id(),
-                   given_up_.empty() ? "" : ", giving up its data of ", SomeOf(given_up_));
+                   given_up_.empty() ? "" : ", giving up its data of ", NameSome(given_up_));
   return Step(text, [&] {
     SP_RETURN_IF_ERROR(Release());
     SP_RETURN_IF_ERROR(drop());

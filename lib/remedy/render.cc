@@ -79,6 +79,8 @@ Lines ForClusterRun(const RemedyStep& step, const std::string& directory) {
   const std::string start = "storpoolctl cluster run" + option;
   switch (step.action()) {
     case Do::STORPOOLCTL:
+      if (IsCommand(step, "cluster", "continue"))
+        return std::vector{stop, CommandOf(step) + option};
       if (IsCommand(step, "cluster", "renumber") || TakesDrive(step))
         return Line(CommandOf(step) + option);
       return directory.empty() ? ForSystemd(step) : Line(CommandOf(step));
@@ -164,6 +166,7 @@ Lines ForPod(const RemedyStep& step, const Runner& runner) {
   switch (step.action()) {
     case Do::STORPOOLCTL:
     case Do::PROGRAM:
+      if (IsCommand(step, "cluster", "continue")) return std::nullopt;
       // The pod does that when it starts.
       if (IsCommand(step, "cluster", "renumber")) return Line(kubectl + " delete" + selector);
       if (step.machine().empty()) return Line(CommandOf(step));
@@ -201,6 +204,8 @@ Lines ForLibrary(const RemedyStep& step) {
                              ? "AddDisk with the drive"
                              : "ReplaceDiskAndWait with disk " + step.words(1) + " and the drive"));
       }
+      if (IsCommand(step, "cluster", "continue"))
+        return Line("# let the program that embeds it restart with ContinueCluster");
       if (!IsCommand(step, "cluster", "renumber")) return Line(CommandOf(step));
       return std::vector<std::string>{
           CommandOf(step) + " directory DIRECTORY",

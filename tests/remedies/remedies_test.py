@@ -17,8 +17,8 @@ from tests.lint.source_tree import SourceTree
 # chart runs no bridge.
 NOT_IN_PODS = {"AddBridge", "AddDiskOut", "AddFreedElsewhere", "AddGivenUp", "AddHalted",
                "AddLockedDisk", "AddShareWarning", "Call(HostEnrollRequest)",
-               "Call(MetadataAddRequest)", "CheckCanShutDown", "CheckDown", "OfStandbys",
-               "RemediesForDivergence", "RemediesForStall", "WhileStopped"}
+               "Call(MetadataAddRequest)", "CheckCanShutDown", "CheckDown", "HasNoState",
+               "OfStandbys", "RemediesForDivergence", "RemediesForStall", "WhileStopped"}
 # Functions with a remedy that speaks of starting or stopping, and has no such step.
 ONLY_IN_TEXT = {
     # The finding about each daemon that is down has the step.
@@ -104,7 +104,8 @@ def remedies_of(name, code, helpers):
     for kind, arguments in calls:
         steps, bare = steps_of(arguments), cpp_text.strip(arguments)
         if kind == "Option":
-            steps = [" ".join(["SET_OPTION", *words_of(re.search(r"\{([^{}]*)\}$", arguments)[1])])]
+            listed = re.search(r"\{([^{}]*)\}$", arguments)  # or else a variable
+            steps = [" ".join(["SET_OPTION", *words_of(listed[1] if listed else "option")])]
         elif kind in ("AtNode", "AtClient"):
             steps = [f"{steps[0]} storpool_{kind[2:].lower()}"]
         if any(re.search(rf"\b{variable}\b", bare) for variable in variables):

@@ -162,6 +162,22 @@ class Appliance {
       return sp_appliance_join_as_witness(handle, directory.c_str(), token.c_str());
     });
   }
+  // Restarts a surviving host after metadata has lost its quorum for good, like `storpoolctl
+  // cluster continue`. The `lost` hosts must be off, and stay off. Without any it changes nothing,
+  // and its error names the hosts that do not answer and the volumes that may lose writes.
+  //
+  // Volumes whose current data only the lost hosts have stay down. `options.force` gives that data
+  // up, and takes an empty `lost` to mean all hosts that do not answer. kBusy: metadata has a
+  // quorum, or a lost host answers. Later starts use the host's usual call.
+  static Result<Appliance> ContinueCluster(const std::filesystem::path& directory,
+                                           const std::vector<std::string>& lost,
+                                           const HostOptions& options = {}) {
+    std::string without;
+    for (const std::string& host : lost) without += host + ",";
+    return Start({}, options, [&](sp_appliance* handle) {
+      return sp_appliance_continue_cluster(handle, directory.c_str(), without.c_str());
+    });
+  }
   // For JoinCluster on any number of hosts. It gives full access to the cluster.
   Result<std::string> CreateJoinToken(std::chrono::seconds lifetime = std::chrono::hours(1)) const {
     char token[SP_JOIN_TOKEN_MAX];

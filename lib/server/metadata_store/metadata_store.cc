@@ -321,6 +321,13 @@ absl::Status RestoreMetadata(const std::string& backup, const std::string& folde
   return CopyIfMissing(server::TokenFilePath(backup), server::TokenFilePath(folder));
 }
 
+absl::Status ReadMetadataRecords(const std::string& folder, metadata::Records& records) {
+  auto remains = env::RocksDatabase::OpenRemains(StorePath(folder), model::kClusterLevelMax);
+  if (!remains.ok()) return remains.status();
+  const auto state = (*remains)->Store("state");
+  return state.ok() ? records.Load(**state) : state.status();
+}
+
 absl::StatusOr<metadata::Rebuilt> RebuildMetadata(const metadata::DiskSummaries& disks,
                                                   const std::string& folder) {
   SP_RETURN_IF_ERROR(CheckNoStore(folder));

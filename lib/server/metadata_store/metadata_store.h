@@ -26,6 +26,7 @@ namespace storpool::metadata {
 class Command;
 class DiskSummaries;
 struct Rebuilt;
+struct Records;
 }  // namespace storpool::metadata
 
 namespace storpool::embed {
@@ -88,8 +89,11 @@ absl::Status InitMetadataStore(const std::string& folder, const ClusterFile& clu
 absl::Status RestoreMetadata(const std::string& backup, const std::string& folder,
                              metadata::ContinueFrom from = metadata::ContinueFrom::kNewest);
 
-// The same from what disks have (lib/metadata/state/restore/metadata_copy.h). The folder has the
-// cluster file.
+// Reads the state as far as `folder` has it, also while its daemon runs.
+absl::Status ReadMetadataRecords(const std::string& folder, metadata::Records& records);
+
+// RestoreMetadata from what disks have (lib/metadata/state/restore/metadata_copy.h). The folder has
+// the cluster file.
 absl::StatusOr<metadata::Rebuilt> RebuildMetadata(const metadata::DiskSummaries& disks,
                                                   const std::string& folder);
 

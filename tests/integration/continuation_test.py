@@ -1,0 +1,94 @@
+"""A host that was behind loses the other and the witness, and follows the manual."""
+import json
+import os
+import shlex
+import subprocess
+import tempfile
+import time
+import unittest
+
+from tests.docs import manual
+from tests.integration.fixture import PROGRAMS
+from tools.local_hosts import LocalHost, free_ports
+
+PATHS = {name: os.path.abspath(path) for name, path in PROGRAMS.items()}
+
+
+class ContinuationTest(unittest.TestCase):
+    def setUp(self):
+        self.folder = self.enterContext(
+            tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")))
+        self.port = free_ports()
+
+    def host(self, number):
+        host = LocalHost(self.folder, PATHS, number, self.port)
+        self.addCleanup(host.kill)
+        return host
+
+    def ctl(self, host, *words):
+        config = {"STORPOOL_CONFIG": host.directory + "/storpool.conf"}
+        done = subprocess.run([host.ctl, "-j", *words], text=True, stdout=subprocess.PIPE,
+                              stdin=subprocess.DEVNULL, env={**host.environment, **config},
+                              check=False)
+        return json.loads(done.stdout)
+
+    def wait(self, host, what, condition):
+        end = time.monotonic() + 120
+        while not condition():
+            self.assertLess(time.monotonic(), end, f"{what}: {self.ctl(host, 'status')}")
+            time.sleep(0.25)
+
+    def wait_healthy(self, host):
+        self.wait(host, "healthy", lambda: self.ctl(host, "status").get("data", {}).get("healthy"))
+
+    def drive(self, name):
+        return "disks", f"{self.folder}/{name}", "size", "256M"
+
+    def io(self, host, *commands):
+        subprocess.run(["qemu-io", "-f", "raw", *(f"--cmd={one}" for one in commands),
+                        f"nbd://{host.ip}:{self.port + 3}/v"], check=True, timeout=120)
+
+    def test_a_host_that_was_behind_continues_alone(self):
+        one, two, witness = self.host(1), self.host(2), self.host(3)
+        token = one.start("create", *self.drive("a"), *one.words)["token"]
+        two.start("join", token, *self.drive("b"), *two.words)
+        witness.start("join", token, "witness", *witness.words)
+        self.ctl(one, "volume", "v", "create", "size", "32M")
+        self.ctl(one, "attach", "volume", "v", "client", "1")
+        self.wait_healthy(one)
+        self.io(one, "write -q -P 7 0 4M")
+        [block] = manual.blocks("docs/operations/disaster-recovery.md", "Continue without a quorum")
+        words = [*shlex.split(block)[2:], "directory", two.directory]
+
+        def refusal(*more):
+            return self.ctl(two, "cluster", *words, *more)["error"]["descr"]
+
+        self.assertIn("has a quorum", refusal("force"))
+        two.kill()
+        self.io(one, "write -q -P 8 0 1M")
+        one.kill()
+        self.assertIn("makes a quorum with this host", refusal("force"))
+        self.assertIn("host3 still answers", refusal("without", "host1", "host3"))
+        witness.kill()
+        self.assertRegex(refusal(), r"(?s)are lost: v\..*add 'without host1 host3'")
+        self.assertFalse(os.path.exists(two.directory + "/metadata.former1"))
+
+        # It is interrupted once the restore is in place, and needs no second confirmation.
+        two.begin(*words, "without", "host1", "host3").stdout.close()
+        self.wait(two, "the restore", lambda: "Start the daemons" in two.said())
+        two.kill()
+        done = two.start(*words)
+        self.assertEqual((done["lost"], done["stillDown"]), (["host1", "host3"], ""))
+        self.assertFalse(os.path.exists(two.directory + "/metadata.former2"))
+        self.assertIn("has a quorum", refusal("force"))
+        for step in done["nextSteps"]:
+            for command in step["commands"]:
+                if "cluster join" not in command:
+                    pasted = shlex.split(command.replace("VOLUME", "v"))[1:]
+                    self.assertIn("data", self.ctl(two, *pasted))
+        self.ctl(two, "attach", "volume", "v", "client", "2")
+        self.io(two, "read -q -P 7 0 4M", "write -q -P 9 0 4M")
+
+
+if __name__ == "__main__":
+    unittest.main()
