@@ -105,9 +105,38 @@ void TakeOutOfLoad(const placement::Chain& chain, std::map<DiskId, placement::Lo
   if (!chain.wanted.empty()) --elsewhere[chain.wanted.back()].tails;
 }
 
-void PlanOne(const State& state, const Table& table, const std::vector<placement::Disk>& disks,
-             const std::set<uint32_t>& gone, std::map<DiskId, placement::Load> elsewhere,
-             RelocationPlan& plan) {
+// Placement reckons with chains of the mean size. This keeps each chain from the disks that are too
+// full for it, and gives up a move to one of them, which would never end. False: there is none.
+bool AvoidFullDisks(const State& state, const LiveView& live, const ChainSizes& sizes,
+                    uint32_t table, std::vector<placement::Chain>& chains) {
+  std::multimap<uint64_t, std::pair<DiskId, const DiskRoom*>> by_space;
+  for (const auto& [id, record] : state.disks()) {
+    const DiskRoom* room = live.room(record.disk().id());
+    if (room != nullptr)
+      by_space.emplace(SpaceForMoves(*room), std::pair(Id(record.disk().id()), room));
+  }
+  bool has_any = false;
+  for (uint32_t i = 0; i < chains.size(); ++i) {
+    placement::Chain& chain = chains[i];
+    const ChainRecord& record = *state.FindChain(table << 16 | i);
+    const auto end = by_space.lower_bound(sizes.Of(record));
+    for (auto it = by_space.begin(); it != end; ++it) {
+      const auto [disk, room] = it->second;
+      const bool arrives = Has(record.arriving(), disk.value());
+      const bool goes_on = Has(chain.partial, disk) && room->free_bytes() >= kCreditPieceBytesMax;
+      if (Has(chain.serving, disk) || goes_on || (Has(chain.wanted, disk) && !arrives)) continue;
+      std::erase(chain.wanted, disk);
+      std::erase(chain.partial, disk);
+      chain.barred.push_back(disk);
+      has_any = true;
+    }
+  }
+  return has_any;
+}
+
+void PlanOne(const State& state, const LiveView& live, const ChainSizes& sizes, const Table& table,
+             const std::vector<placement::Disk>& disks, const std::set<uint32_t>& gone,
+             std::map<DiskId, placement::Load> elsewhere, RelocationPlan& plan) {
   const absl::StatusOr<placement::Policy> policy = PolicyOf(state, table);
   if (!policy.ok()) return;
   std::vector<placement::Chain> chains;
@@ -119,7 +148,15 @@ void PlanOne(const State& state, const Table& table, const std::vector<placement
     const uint32_t index = former.chain() & 0xffff;
     if (index < chains.size()) chains[index].barred.push_back(Id(former.disk()));
   }
-  const placement::Plan next = placement::PlanTable(disks, *policy, chains, elsewhere);
+  placement::Plan next = placement::PlanTable(disks, *policy, chains, elsewhere);
+  if (std::vector fitted = chains; AvoidFullDisks(state, live, sizes, table.id(), fitted)) {
+    placement::Plan other = placement::PlanTable(disks, *policy, fitted, elsewhere);
+    const auto is_whole = [&policy](const placement::Row& row) {
+      return row.size() == policy->replication;
+    };
+    if (other.stuck <= next.stuck && std::ranges::all_of(other.rows, is_whole))
+      next = std::move(other);
+  }
   if (!next.missing.ok()) {
     plan.missing[table.id()] = std::string(next.missing.message()) + RemedyByUsers(state, table);
   }
@@ -178,7 +215,8 @@ RelocationPlan PlanRelocation(const State& state, const LiveView& live,
   const ChainSizes sizes(state, live);
   for (const auto& [id, table] : state.tables()) {
     const uint64_t chain_bytes = MeanOf(state, sizes, table.id());
-    PlanOne(state, table, DisksFor(state, live, chain_bytes, gone, present), gone, load, plan);
+    PlanOne(state, live, sizes, table, DisksFor(state, live, chain_bytes, gone, present), gone,
+            load, plan);
   }
   return plan;
 }
@@ -259,7 +297,8 @@ RelocationTurn TakeTurns(const State& state, const LiveView& live,
                          size_t unopened) {
   RelocationTurn turn;
   const bool off = state.cluster().relocator_off();
-  std::map<uint32_t, uint32_t> moving;  // by disk
+  std::map<uint32_t, uint32_t> moving;        // by disk
+  std::multimap<uint32_t, uint32_t> arrives;  // by disk: the chains that are on their way there
   std::vector<Waiting> waiting;
   std::vector<uint32_t> steps;
   for (uint32_t raw : to_move) {
@@ -275,6 +314,7 @@ RelocationTurn TakeTurns(const State& state, const LiveView& live,
     }
     if (!begun.targets.empty()) {
       for (uint32_t disk : DisksOf(begun)) ++moving[disk];
+      for (uint32_t disk : begun.targets) arrives.emplace(disk, raw);
     }
     if (off && !record.urgent()) continue;
     if (record.arriving().empty()) steps.push_back(raw);
@@ -298,10 +338,14 @@ RelocationTurn TakeTurns(const State& state, const LiveView& live,
       } else if (!fits) {
         turn.blocked = absl::StrCat("disk ", disk, " has no free space");
       }
-      may = may && fits && present.contains(disk);
+      uint64_t all_bytes = bytes;
+      for (auto [it, end] = arrives.equal_range(disk); it != end; ++it)
+        all_bytes += sizes.Of(*state.FindChain(it->second));
+      may = may && fits && present.contains(disk) && SpaceForMoves(*room) >= all_bytes;
     }
     if (!may) continue;
     for (uint32_t disk : DisksOf(move)) ++moving[disk];
+    for (uint32_t disk : move.targets) arrives.emplace(disk, move.chain);
     turn.chains.insert(move.chain);
   }
   return turn;
