@@ -16,6 +16,8 @@ inline constexpr Duration kDelayMin = Duration::Millis(200);
 // SlowDisk.enough_us of a disk that is set aside for stalls. From this value on, its node watches
 // for single stalls, and for long enough to see the next one.
 inline constexpr Duration kStallProbeLimit = Duration::Millis(400);
+// As SlowDisk.enough_us: the disk is needed, and is to return however slow it is.
+inline constexpr uint32_t kAnySpeedUs = UINT32_MAX;
 
 inline uint32_t MillisOf(Duration time) {
   return static_cast<uint32_t>(std::clamp<int64_t>(time.millis(), 0, UINT32_MAX));

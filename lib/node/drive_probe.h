@@ -27,6 +27,11 @@ class DriveProbe final : private env::DeviceIo {
              Duration enough);
 
   void Suspect(BadRanges::Range range) { suspects_.push_back(range); }
+  // From now on the test counts as passed.
+  void Waive() {
+    test_ = Test::kNone;
+    enough_ = {};
+  }
   // Starts the next step, unless one is in progress.
   void Run();
   bool busy() const { return step_ != Step::kIdle; }
@@ -42,8 +47,8 @@ class DriveProbe final : private env::DeviceIo {
   env::Device& device_;
   env::Reactor& reactor_;
   BadRanges& bad_;
-  const Test test_;
-  const Duration enough_;
+  Test test_;
+  Duration enough_;
   LagMeter lag_;
   std::vector<BadRanges::Range> suspects_;
   int errors_ = 0;  // of the search

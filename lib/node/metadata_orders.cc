@@ -94,6 +94,10 @@ void MetadataSession::OnSlowDisk(const SlowDisk& order) {
   for (DiskHost* disk : chains_.disks()) {
     const bool meant = disk->id().value() == order.disk() &&
                        disk->own().incarnation.value() == order.incarnation();
+    if (meant && order.enough_us() == control::kAnySpeedUs) {
+      if (WatchedDevice* journal = drives_.journal(disk->id())) journal->WaiveTest();
+      return disk->drive().WaiveTest();
+    }
     if (!meant || disk->failed()) continue;
     using enum DriveProbe::Test;
     const DriveProbe::Test writes = order.of_journal() ? kRewrites : kWrites;

@@ -73,6 +73,9 @@ class WatchedDevice final : public env::Device {
   void Test() {
     if (probe_ != nullptr) probe_->Run();
   }
+  void WaiveTest() {
+    if (probe_ != nullptr) probe_->Waive();
+  }
   LastCopies last_copies() const { return last_copies_(); }
   bool passes() const { return probe_ == nullptr || probe_->passes(); }
   bool is_out_for_stalls() const { return probe_ != nullptr && probe_->watches_for_stalls(); }

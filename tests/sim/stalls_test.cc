@@ -117,6 +117,20 @@ TEST_F(StallsTest, AMirrorThatMinCopiesNeedsStays) {
   EXPECT_EQ(Warnings(), "node-stalls node 2; ");
 }
 
+TEST_F(StallsTest, AMirrorThatWasSetAsideReturnsWhenMinCopiesNeedsIt) {
+  metadata::Command update;
+  update.mutable_update_template()->mutable_update()->set_name("t");
+  update.mutable_update_template()->mutable_update()->set_min_copies(2);
+  ASSERT_EQ(cluster_.metadata().Do(update).status(), absl::OkStatus());
+  StallNode(2, 4);
+  ASSERT_FALSE(IsUp(201));
+  cluster_.nodes()[2]->Crash(/*power_lost=*/false);
+  StallNode(2, 5);
+  EXPECT_TRUE(IsUp(201));
+  const StatusAnswer status = StatusOf(cluster_);
+  EXPECT_EQ(std::ranges::count(status.findings(), "writes-wait", &Finding::kind), 0);
+}
+
 TEST_F(StallsTest, NobodyLeavesIfSeveralNodesStall) {
   for (int i = 0; i < 5; ++i) {
     cluster_.nodes()[0]->Stall(0, Duration::Millis(1500));

@@ -14,6 +14,9 @@ namespace {
 
 // Only a new stall makes a disk leave, so that one which has returned is not judged by old ones.
 constexpr Duration kStallIsNewFor = Duration::Seconds(4);
+constexpr Duration kRecallEvery = Duration::Seconds(1);
+// An older node that has just reopened the disk would take that order as one to leave.
+constexpr uint32_t kRecallLevel = 6;
 
 SlowDisks::Slow OrderForStalls(const Disk& disk, Part part, const Stalls::Recurring& stalls) {
   const bool of_node = part.kind == Part::kNode;
@@ -57,6 +60,21 @@ bool SlowOrders::CanSpare(uint32_t disk, const std::set<uint32_t>& leaving) {
   return serves;
 }
 
+bool SlowOrders::IsNeeded(uint32_t disk) {
+  if (!min_copies_) min_copies_ = MinCopiesOfTables(state_);
+  const auto serves = [this](const ChainMember& member) {
+    const DiskRecord* record = state_.FindDisk(member.disk());
+    return member.role() == CHAIN_ROLE_SERVING && record != nullptr &&
+           record->disk().state() == Disk::UP;
+  };
+  return std::ranges::any_of(state_.chains(), [&](const auto& entry) {
+    const auto& [raw, record] = entry;
+    const uint32_t needed = std::max((*min_copies_)[static_cast<uint32_t>(raw >> 16)], 1u);
+    return std::ranges::count(record.desired(), disk) > 0 &&
+           std::ranges::count_if(record.config().named().members(), serves) < needed;
+  });
+}
+
 void SlowOrders::Heard(uint32_t node, const DiskRoom& room) {
   slow_disks_.Heard(node, state_.FindDisk(room.disk())->disk().device_class(), room,
                     context_.Now());
@@ -84,8 +102,12 @@ void SlowOrders::Tick(Instant now) {
     const Disk& disk = record.disk();
     if (disk.state() == Disk::UP) continue;
     const std::string reason = control::CauseOf(disk).reason();
-    if (reason == reasons::kDiskSlow || reason == reasons::kNodeSlow) out_on.insert(disk.node());
+    if (reason != reasons::kDiskSlow && reason != reasons::kNodeSlow) continue;
+    out_on.insert(disk.node());
+    if (now >= next_recall_ && state_.cluster_level() >= kRecallLevel && IsNeeded(disk.id()))
+      Order({.disk = disk.id(), .node = disk.node(), .why = "", .enough_us = control::kAnySpeedUs});
   }
+  if (now >= next_recall_) next_recall_ = now + kRecallEvery;
   const SlowDisks::Slow slow = slow_disks_.Tick(
       out_on, [this](uint32_t disk) { return CanSpare(disk, {disk}); }, now);
   slow.why.empty() ? SetAsideStalling(out_on, now) : Order(slow);

@@ -2,7 +2,7 @@
 // and again (stalls.h). They do the rest, as for a drive that falls silent.
 //
 // Invariant: a disk is told to leave only while each of its chains has all of its mirrors, and
-// keeps its minCopies without it.
+// keeps its minCopies without it. It is told to return once a chain lacks those.
 #pragma once
 
 #include <cstdint>
@@ -32,11 +32,13 @@ class SlowOrders {
   void SetAsideStalling(const std::set<uint32_t>& out_on, Instant now);
   // `leaving`: all disks that may leave together with this one.
   bool CanSpare(uint32_t disk, const std::set<uint32_t>& leaving);
+  bool IsNeeded(uint32_t disk);
   void Order(const SlowDisks::Slow& slow);
 
   const Context& context_;
   const State& state_;
   SlowDisks slow_disks_;
+  Instant next_recall_;
   std::optional<std::map<uint32_t, uint32_t>> min_copies_;  // by table, if this tick needed them
 };
 
