@@ -148,11 +148,13 @@ void Admin::Call(const DiskForgetRequest& request, Done<ChangeAnswer> done) {
   const bool is_away = disk != nullptr && disk->disk().state() != Disk::UP;
   const uint32_t chains = is_away ? health::ChainsOnlyOn(request.disk(), state()) : 0;
   if (chains > 0 && !request.force()) {
-    return done(metadata::Busy(absl::StrCat(
-        "disk ", request.disk(), " has the only copy of ", chains,
-        " chains, or their other copies are down: bring back this disk or another copy; if it is "
-        "dead or its node is powered off for good, 'disk ",
-        request.disk(), " forget force yes' gives it up, and 'recover' shows what is left")));
+    return done(remedy::Advise(
+        metadata::Busy(absl::StrCat("disk ", request.disk(), " has the only copy of ", chains,
+                                    " chains, or their other copies are down: bring back this "
+                                    "disk or another copy")),
+        "if it is dead or its node is powered off for good, '{words}' gives it up, and 'recover' "
+        "shows what is left",
+        {{"storpoolctl disk $0 forget force yes", request.disk()}}));
   }
   metadata::Command command;
   command.mutable_forget_disk()->set_disk(request.disk());

@@ -91,16 +91,26 @@ void Admin::AddLiveObstacles(const MaintenanceStatusRequest& request,
     loss.nodes |= metadata::OnlyNode(other.node());
   }
   const health::HostsView view = ViewOfHosts();
-  AddMetadataObstacles(WithoutMachinesOf(state(), loss.nodes, view.metadata), view.metadata,
-                       request.margins(), answer);
+  const health::Voting voting = WithoutMachinesOf(state(), loss.nodes, view.metadata);
+  AddMetadataObstacles(voting, view.metadata, request.margins(), answer);
+  // The next leader may not hear all nodes. Where metadata would stop, a note says so.
+  const Node* own = state().FindNode(request.node());
+  const Host* host = own == nullptr ? nullptr : metadata::FindHost(state().records(), own->host());
+  if (host != nullptr && host->has_enrollment() && voting.Continues()) loss.hosts = {host->name()};
+  const health::Hosts hosts = health::AllHosts(view);
+  const WhatIfAnswer after = health::WhatIf(view, hosts, clock_.Now()).Answer(loss);
+  if (after.survives() || after.volumes(0).already()) return;
+  const auto is_trash = [](const auto& volume) { return volume.name().starts_with('*'); };
+  if (std::ranges::all_of(after.volumes(), is_trash)) {
+    answer.add_obstacles(absl::StrCat(
+        after.volumes(0).name(), " in the trash needs this node: see 'trash list', and purge it"));
+    return answer.set_passes_by_itself(false);
+  }
   // The log's own check counts copies. It knows neither the links nor the state of mirrors.
   if (!answer.obstacles().empty() ||
       !metadata::CheckNodeStop(state(), request.node(), request.margins()).obstacles.empty()) {
     return;
   }
-  const health::Hosts hosts = health::AllHosts(view);
-  const WhatIfAnswer after = health::WhatIf(view, hosts, clock_.Now()).Answer(loss);
-  if (after.survives() || after.volumes(0).already()) return;
   answer.add_obstacles(absl::StrCat(after.volumes(0).name(), " would stop, because ",
                                     after.causes(0), ": see 'explain'"));
 }

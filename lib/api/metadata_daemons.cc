@@ -8,6 +8,7 @@
 #include "lib/api/metadata_group.h"
 #include "lib/control/security_report.h"
 #include "lib/health/metadata_health.h"
+#include "lib/health/what_if.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/cluster/sites.h"
 #include "lib/remedy/refusal.h"
@@ -52,6 +53,7 @@ MetadataStatusAnswer Admin::StatusOfMetadata() const {
 
 void Admin::Call(const MetadataStatusRequest&, Done<MetadataStatusAnswer> done) {
   MetadataStatusAnswer answer = StatusOfMetadata();
+  health::NoteUnheardSuccessors({leader_, answer, clock_.Now()}, answer);
   for (Finding& finding : *answer.mutable_findings()) {
     for (Finding::Remedy& remedy : *finding.mutable_remedies()) Render(remedy);
   }

@@ -73,15 +73,17 @@ absl::Status CheckIsLost(const metadata::State& state, const HostInfo& lost, con
                                 planned.enrollment().disks().end());
   std::vector<uint32_t> needed;
   for (const uint32_t disk : lost.disks()) {
-    if (!kept.contains(disk) && health::ChainsOnlyOn(disk, state, kept) > 0) needed.push_back(disk);
+    if (!kept.contains(disk) && health::MayBeNeeded(disk, state, kept)) needed.push_back(disk);
   }
   if (needed.empty() || force) return absl::OkStatus();
-  return remedy::Advise(
-      metadata::Busy(absl::StrCat("some data has no current copy that is up, except on ",
+  const absl::Status refusal = remedy::Advise(
+      metadata::Busy(absl::StrCat("some data has no current copy that is up, and may need ",
                                   needed.size() == 1 ? "disk " : "disks ",
                                   absl::StrJoin(needed, ", "), " of host ", name)),
-      "'{command}' names the volumes; add those drives to this host's disks, or bring back the "
-      "other copies, or {} to give that data up",
+      remedy::Make("name those drives among this host's disks, or bring back the other copies",
+                   {{remedy::Do::SET_OPTION, {"disks"}}}));
+  return remedy::Advise(
+      refusal, "'{command}' names the volumes; {} to give that data up",
       {{"storpoolctl whatIf host $0", name}, {remedy::Do::SET_OPTION, {"force"}}});
 }
 

@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/reasons.h"
 #include "lib/control/released_texts.h"
+#include "lib/metadata/state/chains/recovery.h"
 #include "lib/metadata/state/cluster/hosts.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/placement/policy.h"
@@ -12,16 +13,31 @@
 namespace storpool::health {
 namespace {
 
+bool ServedLast(uint32_t disk, const metadata::ChainRecord& chain) {
+  return std::ranges::any_of(metadata::LastOpened(chain).members(), [disk](const ChainMember& one) {
+    return one.disk() == disk && one.role() == CHAIN_ROLE_SERVING;
+  });
+}
+
+bool HasOtherCurrentCopyUp(uint32_t disk, const metadata::ChainRecord& chain,
+                           const metadata::State& state, const std::set<uint32_t>& also_up) {
+  return std::ranges::any_of(metadata::LastOpened(chain).members(), [&](const ChainMember& one) {
+    const metadata::DiskRecord* record = state.FindDisk(one.disk());
+    return one.disk() != disk && one.role() == CHAIN_ROLE_SERVING &&
+           (also_up.contains(one.disk()) ||
+            (record != nullptr && record->disk().state() == Disk::UP));
+  });
+}
+
+}  // namespace
+namespace {
+
 // False: it is nobody's any more.
 bool Name(LostBlock& block, const metadata::State& state) {
-  const Line* line = state.FindLine(block.lineage());
-  const metadata::LayerRecord* layer = state.FindLayer(block.lineage(), block.layer());
-  if (line == nullptr || line->dropped()) return false;
-  const bool of_snapshot = layer != nullptr && layer->snapshot() != 0;
-  const Volume* volume = state.FindVolume(of_snapshot ? layer->snapshot() : line->volume());
+  const Volume* volume = OwnerOf(block, state);
   if (volume == nullptr) return false;
   block.set_volume(metadata::NameOf(*volume));
-  block.set_snapshot(of_snapshot);
+  block.set_snapshot(volume->snapshot());
   return true;
 }
 
@@ -46,6 +62,14 @@ DiskReason ReasonOf(const metadata::DiskRecord& record, const metadata::State& s
     return {absl::StrCat("node ", disk.node(), " is running without it; see the node's log")};
   }
   return {disk.state_reason(), control::CauseOf(disk)};
+}
+
+const Volume* OwnerOf(const LostBlock& block, const metadata::State& state) {
+  const Line* line = state.FindLine(block.lineage());
+  if (line == nullptr || line->dropped()) return nullptr;
+  const metadata::LayerRecord* layer = state.FindLayer(block.lineage(), block.layer());
+  const bool of_snapshot = layer != nullptr && layer->snapshot() != 0;
+  return state.FindVolume(of_snapshot ? layer->snapshot() : line->volume());
 }
 
 DiskScrub WithNames(const DiskScrub& scrub, const metadata::State& state) {
@@ -89,25 +113,19 @@ std::string FaultSetOfDisk(uint32_t disk, const metadata::State& state,
                               .site = sites.OfNode(node->id())});
 }
 
-uint32_t ChainsOnlyOn(uint32_t disk, const metadata::State& state,
-                      const std::set<uint32_t>& about_to_return) {
-  const auto is_up = [&](uint32_t id) {
-    const metadata::DiskRecord* record = state.FindDisk(id);
-    return about_to_return.contains(id) ||
-           (record != nullptr && record->disk().state() == Disk::UP);
-  };
-  uint32_t count = 0;
-  for (const auto& [raw, chain] : state.chains()) {
-    const ChainConfig& named = chain.config().named();
-    bool serves = false, others = false;
-    for (const ChainMember& m : (named.opened() ? named : chain.config().last_opened()).members()) {
-      if (m.role() != CHAIN_ROLE_SERVING) continue;
-      serves = serves || m.disk() == disk;
-      others = others || (m.disk() != disk && is_up(m.disk()));
-    }
-    count += serves && !others;
-  }
-  return count;
+uint32_t ChainsOnlyOn(uint32_t disk, const metadata::State& state) {
+  return static_cast<uint32_t>(std::ranges::count_if(state.chains(), [&](const auto& entry) {
+    return ServedLast(disk, entry.second) && !HasOtherCurrentCopyUp(disk, entry.second, state, {});
+  }));
+}
+
+bool MayBeNeeded(uint32_t disk, const metadata::State& state,
+                 const std::set<uint32_t>& about_to_return) {
+  return std::ranges::any_of(state.chains(), [&](const auto& entry) {
+    const metadata::ChainRecord& chain = entry.second;
+    return (ServedLast(disk, chain) || std::ranges::count(chain.desired(), disk) > 0) &&
+           !HasOtherCurrentCopyUp(disk, chain, state, about_to_return);
+  });
 }
 
 }  // namespace storpool::health

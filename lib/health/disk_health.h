@@ -21,6 +21,8 @@ struct DiskReason {
 DiskReason ReasonOf(const metadata::DiskRecord& record, const metadata::State& state,
                     const metadata::LiveView& live);
 
+// The volume or snapshot; nullptr if that has been deleted.
+const Volume* OwnerOf(const LostBlock& block, const metadata::State& state);
 // Its lost blocks say whose they are; those of what has been deleted are left out.
 DiskScrub WithNames(const DiskScrub& scrub, const metadata::State& state);
 
@@ -32,9 +34,12 @@ std::string FaultSetOfDisk(uint32_t disk, const metadata::State& state,
                            const metadata::Sites& sites);
 
 // Chains that no disk but this serves and is up: without it nobody has what they hold.
-// Disks that are `about_to_return` count as up.
-uint32_t ChainsOnlyOn(uint32_t disk, const metadata::State& state,
-                      const std::set<uint32_t>& about_to_return = {});
+uint32_t ChainsOnlyOn(uint32_t disk, const metadata::State& state);
+// Whether it has a copy, current or not, of a chain that has no current copy up. If the current
+// ones are lost, an older one is the best that is left. Disks that are `about_to_return` count as
+// up.
+bool MayBeNeeded(uint32_t disk, const metadata::State& state,
+                 const std::set<uint32_t>& about_to_return);
 
 // Whether one command gives the node a blank drive: on an installed host, or in an appliance.
 bool TakesBlankDrives(uint32_t node, const metadata::State& state);

@@ -26,6 +26,23 @@ void RemedyBySpace(FindingDraft draft) {
                {"storpoolctl volume usedSpace", "storpoolctl snapshot space"});
 }
 
+// Of the nodes that have a disk of the group up, and are `wanted`. 0 if there is none.
+uint32_t SmallestNode(const metadata::State& state, const PlacementGroup& group,
+                      absl::FunctionRef<bool(uint32_t node)> wanted) {
+  std::map<uint32_t, uint64_t> bytes;
+  for (const uint32_t id : group.disks()) {
+    const metadata::DiskRecord* record = state.FindDisk(id);
+    if (record == nullptr) continue;
+    const Disk& disk = record->disk();
+    if (disk.state() == Disk::UP && disk.soft_eject() == Disk::SOFT_EJECT_OFF &&
+        wanted(disk.node()))
+      bytes[disk.node()] += disk.size_bytes();
+  }
+  const auto least =
+      std::ranges::min_element(bytes, {}, [](const auto& one) { return one.second; });
+  return least == bytes.end() ? 0 : least->first;
+}
+
 void SumCapacity(const metadata::Leader& leader, Capacity& capacity) {
   const metadata::State& state = leader.state();
   for (const auto& [id, record] : state.disks()) {
@@ -137,7 +154,7 @@ void AddRebuildSpace(const metadata::Leader& leader, const PlacementGroup& group
     const uint64_t spare_bytes = pool.spare_bytes - own.spare_bytes;
     if (pool.disks == own.disks || own.stored_bytes <= spare_bytes) continue;
     const std::string subject = "placement group " + group.name();
-    return RemedyBySpace(
+    FindingDraft draft =
         findings
             .Add(Finding::WARNING, "rebuild-space", subject,
                  absl::StrCat(subject, " has too little free space to rebuild node ", node.first,
@@ -145,7 +162,12 @@ void AddRebuildSpace(const metadata::Leader& leader, const PlacementGroup& group
             .Because(absl::StrCat("the node stores ", FormatSize(own.stored_bytes),
                                   ", and the disks that could take over have ",
                                   FormatSize(spare_bytes), " to spare"))
-            .Until("the data of any one node fits on the others"));
+            .Until("the data of any one node fits on the others");
+    const uint32_t other = SmallestNode(state, group, [&, &node = node](uint32_t id) {
+      return id != node.first && (&pool == &all || nodes.contains({id, node.second}));
+    });
+    if (other != 0) draft.RemedyByDisk(state, other, {group.name()});
+    return RemedyBySpace(draft);
   }
 }
 
@@ -167,17 +189,19 @@ void AddSmallSites(const metadata::State& state, const metadata::PlannedRooms& r
     const uint64_t elsewhere = (all_usable - bytes) / (copies - 1), stored = all_stored / copies;
     const bool is_short = stored > bytes / 100 * metadata::kDiskFillingPercent;
     if (bytes >= elsewhere || (bytes * 2 > elsewhere && !is_short)) continue;
-    findings
-        .Add(Finding::WARNING, "site-too-small", site,
-             absl::StrCat(site, " has too little space in placement group ", group.name(),
-                          ": it limits volume data to ", FormatSize(bytes)))
-        .Because(absl::StrCat("it needs a copy of everything; ", FormatSize(stored),
-                              " are stored, and the other disks could hold ",
-                              FormatSize(elsewhere)))
-        .Until("it has space for its copies")
-        .Remedy(
-            "add disks there",
-            {Do::SUPPLY_DRIVE, {"storpoolctl placementGroup $0 addDisk DISK_ID", group.name()}});
+    FindingDraft draft =
+        findings
+            .Add(Finding::WARNING, "site-too-small", site,
+                 absl::StrCat(site, " has too little space in placement group ", group.name(),
+                              ": it limits volume data to ", FormatSize(bytes)))
+            .Because(absl::StrCat("it needs a copy of everything; ", FormatSize(stored),
+                                  " are stored, and the other disks could hold ",
+                                  FormatSize(elsewhere)))
+            .Until("it has space for its copies");
+    const uint32_t node = SmallestNode(
+        state, group, [&, &site = site](uint32_t id) { return sites.OfNode(id) == site; });
+    node != 0 ? draft.RemedyByDisk(state, node, {group.name()})
+              : draft.Remedy("bring its disks back, and add further ones");
   }
 }
 

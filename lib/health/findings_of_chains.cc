@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/base/size.h"
+#include "lib/health/host_remedies.h"
 #include "lib/health/what_if.h"
 #include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/chains/maintenance.h"
@@ -179,9 +180,16 @@ void ExplainLack(const TableCase& c, const std::set<uint32_t>& disks, FindingDra
   const bool explained = ExplainByCauses(c, disks, draft);
   if (c.health.down == 0 && LacksPlace(c)) {
     draft.Because("no disk can take another mirror: " + c.leader.live().relocation_blocked());
+    const metadata::State& state = c.leader.state();
+    const auto nodes_up =
+        std::ranges::count_if(state.nodes(), [](const auto& one) { return one.second.up(); });
     const std::set<std::string> groups = {c.table.place_head(), c.table.place_all(),
                                           c.table.place_tail()};
-    draft.RemedyByDisk(c.leader.state(), NodeWithLeastRoom(c), {groups.begin(), groups.end()});
+    // A further drive helps only where it can take a copy.
+    if (std::cmp_greater_equal(nodes_up, c.table.replication()) || !explained)
+      draft.RemedyByDisk(state, NodeWithLeastRoom(c), {groups.begin(), groups.end()});
+    if (std::cmp_less(nodes_up, c.table.replication()) && !explained)
+      draft.Remedy("or get a token, and join a host with disks", StepsToJoinWithDisks(state));
   } else if (!explained) {
     draft.Because("their new mirrors do not have all data yet")
         .RemedyByLimit(c.leader.state())
@@ -210,8 +218,10 @@ void AddChainsDown(const TableCase& c, Findings& findings) {
     draft.Because("the disks that served them last were forgotten or replaced")
         .Remedy("if one of those drives still works, start a node with it: nothing is lost then");
   }
-  draft.Remedy("if the disks are dead, see what continuing from the surviving copies would lose",
-               {"storpoolctl recover"});
+  draft
+      .Remedy("if the disks are dead, see what continuing from the surviving copies would lose",
+              {"storpoolctl recover"})
+      .Remedy("only if you accept that loss", {"storpoolctl recover force yes"});
 }
 
 // "disk 101 (node 1, /dev/sdb, MODEL, SERIAL)"
@@ -309,7 +319,8 @@ void AddUnusable(const TableCase& c, uint32_t min_copies, Findings& findings) {
   if (!ExplainByCauses(c, c.health.down > 0 ? c.health.waited_for : c.health.missing_disks,
                        draft)) {
     draft.Because("the disks that served them last were forgotten or replaced")
-        .Remedy("let them continue on other disks", {"storpoolctl recover"});
+        .Remedy("let them continue on other disks",
+                {"storpoolctl recover", "storpoolctl recover force yes"});
   }
 }
 

@@ -22,19 +22,20 @@ namespace {
 // From this share of its space on, a disk that is filling needs urgent action.
 constexpr uint32_t kFullPercent = 90;
 
-Finding::Remedy Replacement(const metadata::State& state, const Disk& disk) {
+Finding::Remedy Replacement(const metadata::State& state, const Disk& disk,
+                            const char* if_out = "replace the drive; if it hangs, pull it first") {
   const std::string node = Subject("node", disk.node());
   if (TakesBlankDrives(disk.node(), state)) {
-    return remedy::Make(disk.state() == Disk::UP ? "replace the drive; pull it only afterwards"
-                                                 : "replace the drive; if it hangs, pull it first",
-                        {Do::SUPPLY_DRIVE, {"storpoolctl disk $0 replace PATH", disk.id()}}, node);
+    return remedy::Make(
+        disk.state() == Disk::UP ? "replace the drive; pull it only afterwards" : if_out,
+        {Do::SUPPLY_DRIVE, {"storpoolctl disk $0 replace PATH", disk.id()}}, node);
   }
   Steps steps = {Do::SUPPLY_DRIVE,
                  "storpoolctl disk init PATH id NEW_ID",
                  {"storpoolctl disk $0 replace PATH", disk.id()}};
   // A node cannot release a drive that has outstanding requests.
   if (disk.state() != Disk::UP) {
-    return remedy::Make("replace the drive; if it hangs, pull it first", steps, node);
+    return remedy::Make(if_out, steps, node);
   }
   // A disk that is up is only drained by 'replace', and keeps its findings until it is removed.
   steps.insert(steps.end(), {"storpoolctl relocator status --watch",
@@ -278,19 +279,24 @@ void AddLockedDisk(const metadata::Leader& leader, const metadata::DiskRecord& r
                    const std::string& why, Instant now, Findings& findings) {
   const Disk& disk = record.disk();
   const std::string subject = Subject("disk", disk.id());
-  findings
-      .Add(Finding::DEGRADED, "disk-locked", subject, absl::StrCat(subject, " is locked: ", why))
-      .Because(why)
-      .Until("its node gets the key, which it tries every 30 s; " +
-             WhenRebuilt(leader, disk.id(), now))
-      .Since(record.down_since_seconds())
-      .Remedy("restore the key or key server that {} names",
-              {remedy::Setting("STORPOOL_NODE_DISK_KEY")}, Subject("node", disk.node()))
-      .Remedy("if the key is lost, stop the node and set a new one with the recovery key",
-              {{Do::STOP, {remedy::kNode}},
-               "storpoolctl disk key change PATH NEW_KEY key RECOVERY_KEY",
-               Do::BY_HAND},
-              Subject("node", disk.node()));
+  FindingDraft draft =
+      findings
+          .Add(Finding::DEGRADED, "disk-locked", subject,
+               absl::StrCat(subject, " is locked: ", why))
+          .Because(why)
+          .Until("its node gets the key, which it tries every 30 s; " +
+                 WhenRebuilt(leader, disk.id(), now))
+          .Since(record.down_since_seconds())
+          .Remedy("restore the key or key server that {} names",
+                  {remedy::Setting("STORPOOL_NODE_DISK_KEY")}, Subject("node", disk.node()))
+          .Remedy("if the key is lost, let the recovery key set the new one that {} names",
+                  {remedy::Setting("STORPOOL_NODE_DISK_KEY"),
+                   {Do::STOP, {remedy::kNode}},
+                   {"storpoolctl disk key change $0 NEW_KEY key RECOVERY_KEY",
+                    record.device().path().empty() ? "PATH" : record.device().path()},
+                   {Do::START, {remedy::kNode}}},
+                  Subject("node", disk.node()));
+  draft.Remedy(Replacement(leader.state(), disk, "if no key is left, replace the drive"));
 }
 
 // Metadata records a disk when it has opened for the first time.

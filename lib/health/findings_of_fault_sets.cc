@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/health/disk_health.h"
+#include "lib/health/host_remedies.h"
 #include "lib/health/what_if.h"
 #include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/chains/placing.h"
@@ -62,9 +63,9 @@ bool AddTooFewDomains(const metadata::State& state, const Table& table, Findings
                             policy->spans ? "two " + domain + "s" : "one " + domain))
       .Until(absl::StrCat("there is a ", domain,
                           " for each copy; the copies then spread by themselves"))
-      .Remedy(absl::StrCat("join a host with disks", of_racks ? " in another rack" : "",
-                           "; this command prints what to run there"),
-              {"storpoolctl cluster token"});
+      .Remedy(absl::StrCat("get a token, and join a host with disks",
+                           of_racks ? " in another rack; add 'rack RACK'" : ""),
+              StepsToJoinWithDisks(state));
   return true;
 }
 

@@ -3,12 +3,13 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "lib/health/host_remedies.h"
 #include "lib/health/hosts.h"
 #include "lib/metadata/state/chains/maintenance.h"
-#include "lib/metadata/state/cluster/enrollment.h"
 #include "lib/metadata/state/cluster/hosts.h"
 
 namespace storpool::health {
@@ -16,27 +17,21 @@ namespace {
 
 // The host at which a finding is remedied; empty if at none.
 std::string HostToRemedy(const Finding& finding) {
-  if (finding.severity() == Finding::CRITICAL || finding.kind() == "host-removal") return "";
+  // These have ways out that do without the host.
+  if (finding.kind() == "host-removal" || finding.kind() == "secret-rotation") return "";
+  if (finding.severity() == Finding::CRITICAL) return "";
   if (!finding.host().empty() || finding.remedies().empty()) return finding.host();
   return finding.remedies(0).host();
 }
 
 bool IsOfCut(const Finding& node) {
-  return node.remedies(0).steps(0).action() == Do::REPAIR_NETWORK;
+  return node.kind() == "node-down" && node.remedies(0).steps(0).action() == Do::REPAIR_NETWORK;
 }
 
-// By a command. Pods and appliances join by themselves.
-bool MayBeReplaced(const metadata::State& state, const std::string& name, uint32_t id) {
-  const Host* host = metadata::FindHost(state.records(), name);
-  const Node* node = state.FindNode(id);
-  return state.cluster_level() >= metadata::kReplacementLevel && host != nullptr &&
-         host->has_enrollment() && node != nullptr && !remedy::IsPod(node->runner()) &&
-         node->runner().kind() != Runner::LIBRARY;
-}
-
-// `node` is its "node-down"; `secret` its "secret-missed", or nullptr.
-Finding HostDown(const Machines& machines, const Finding& node, const Finding* secret) {
-  const std::string &name = node.host(), subject = "host " + name;
+// `node` is its "node-down", or else its first finding; `secret` its "secret-missed", or nullptr.
+Finding HostDown(const Machines& machines, const HostInfo& host, const Finding& node,
+                 const Finding* secret) {
+  const std::string &name = host.host().name(), subject = "host " + name;
   if (IsOfCut(node)) {
     Finding finding = node;
     finding.set_kind("host-down");
@@ -44,32 +39,39 @@ Finding HostDown(const Machines& machines, const Finding& node, const Finding* s
     finding.set_text(name + " is cut off from the metadata leader: check the network between them");
     return finding;
   }
-  uint32_t id = 0;
-  for (const auto& [key, one] : machines.leader().state().nodes()) {
-    if (Subject("node", key) == node.subject()) id = one.id();
-  }
-  const bool is_planned = metadata::MaintenanceOf(machines.leader().state(), id) != nullptr;
+  const metadata::State& state = machines.leader().state();
+  const uint32_t id = host.nodes().empty() ? 0 : host.nodes(0);
+  const bool is_planned = metadata::MaintenanceOf(state, id) != nullptr;
+  const bool is_witness = host.host().witness();
   Findings made;
   FindingDraft draft =
       made.Add(Finding::DEGRADED, "host-down", subject,
-               name + (secret != nullptr ? " is down, or refused for its outdated secret"
-                       : is_planned      ? " is down for maintenance"
-                                         : " is down"));
+               absl::StrCat(is_witness ? "the witness " : "", name,
+                            secret != nullptr ? " is down, or refused for its outdated secret"
+                            : is_planned      ? " is down for maintenance"
+                                              : " is down"));
   draft.Because("none of its daemons answers: it is off or unreachable, or they were stopped")
-      .Until(node.ends())
+      .Until(node.kind() == "node-down" ? node.ends() : "it is back, replaced or removed")
       .Since(node.since_seconds());
   if (secret != nullptr) draft.Remedy(secret->remedies(0));
+  std::vector<std::string> daemons = {remedy::kMetadata, remedy::kNode, remedy::kClient};
+  if (is_witness) std::erase(daemons, remedy::kNode);
   draft
       .Remedy(absl::StrCat("switch it on, or fix its network, and start its daemons",
                            OldMetadataCaution(machines.leader(), id)),
-              {Do::REPAIR_HOST, {Do::RESTART, {remedy::kMetadata, remedy::kNode, remedy::kClient}}},
-              subject)
-      .Remedy("if its address has changed", {"storpoolctl cluster renumber"}, subject)
-      .Remedy("if it is permanently lost", {{"storpoolctl host $0 remove", name}});
-  if (MayBeReplaced(machines.leader().state(), name, id)) {
-    draft.Remedy("or get a token, and join in its place on a new machine",
-                 {"storpoolctl cluster token",
-                  {"storpoolctl cluster join TOKEN replace $0 disks PATH", name}});
+              {Do::REPAIR_HOST, {Do::RESTART, daemons}}, subject)
+      .Remedy("if its address has changed", {"storpoolctl cluster renumber"}, subject);
+  const Steps replace = StepsToReplaceHost(state, name);
+  if (!replace.empty()) {
+    draft.Remedy("if it is permanently lost, get a token, and join in its place on a new machine",
+                 replace);
+  }
+  if (!is_witness) {
+    draft.Remedy(replace.empty() ? "if it is permanently lost" : "or do without it",
+                 StepsToRemoveHost(state, host));
+  } else if (replace.empty()) {
+    draft.Remedy("if it is permanently lost, remove it, and join another",
+                 {{"storpoolctl host $0 remove force", name}});
   }
   Finding finding = made.all().front();
   finding.set_host(name);
@@ -118,12 +120,14 @@ Findings WithHostNames(const Machines& machines, const Hosts& hosts, const Findi
 Findings WithDownHosts(const Machines& machines, const Hosts& hosts, const Findings& findings) {
   std::map<std::string, const Finding*> down, without_secret;  // by host
   for (const Finding& finding : findings.all()) {
-    const auto host = hosts.find(finding.host());
+    const auto host = hosts.find(HostToRemedy(finding));
     if (host == hosts.end()) continue;
-    // A new leader has yet to hear from hosts that are up.
-    const bool is_of_node = finding.kind() == "node-down";
-    if (!IsWholeHostDown(host->second) && !(is_of_node && IsOfCut(finding))) continue;
-    if (is_of_node) down.emplace(host->first, &finding);
+    const HostInfo& info = host->second;
+    if (!IsWholeHostDown(info) && !IsOfCut(finding)) continue;
+    // A new leader has yet to hear from hosts that are up. Without disks, no node is missed.
+    const bool is_missed = info.disks().empty() && info.host().has_enrollment() &&
+                           finding.severity() == Finding::DEGRADED;
+    if (finding.kind() == "node-down" || is_missed) down.emplace(host->first, &finding);
     if (finding.kind() == "secret-missed") without_secret[host->first] = &finding;
   }
   std::set<std::string> added;
@@ -131,7 +135,7 @@ Findings WithDownHosts(const Machines& machines, const Hosts& hosts, const Findi
   for (Finding finding : findings.all()) {
     if (const std::string name = HostToRemedy(finding); down.contains(name)) {
       if (added.insert(name).second)
-        grouped.Append(HostDown(machines, *down[name], without_secret[name]));
+        grouped.Append(HostDown(machines, hosts.at(name), *down[name], without_secret[name]));
       finding.set_detail_of("host " + name);
       if (finding.kind() == "client-down" && IsOfCut(*down[name])) {
         finding.set_text(absl::StrCat(finding.subject(), " is cut off (host ", name, ")"));

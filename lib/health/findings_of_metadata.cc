@@ -6,6 +6,7 @@
 #include "absl/strings/str_join.h"
 #include "lib/health/findings.h"
 #include "lib/health/metadata_health.h"
+#include "lib/health/voting.h"
 
 namespace storpool::health {
 namespace {
@@ -23,7 +24,7 @@ void AddLogStall(const MetadataStatusAnswer& status, Findings& findings) {
 }
 
 void AddMissingVotes(const MetadataStatusAnswer& status, Findings& findings) {
-  const int64_t votes = std::ranges::count_if(status.etcd(), Votes);
+  int64_t votes = std::ranges::count_if(status.etcd(), Votes);
   const int configured =
       std::max(status.etcd_size(), status.etcd_is_own() ? status.daemons_size() : 0);
   if (status.etcd().empty() || votes >= configured) return;
@@ -34,6 +35,17 @@ void AddMissingVotes(const MetadataStatusAnswer& status, Findings& findings) {
         .Remedy("wait", {Do::WAIT});
     return;
   }
+  // Behind a broken link, a member votes without this daemon hearing of it.
+  const auto is_well = [](const auto& daemon) {
+    return daemon.runs() && daemon.member_error().empty();
+  };
+  const bool has_cut = std::ranges::any_of(status.daemons(), [&](const auto& daemon) {
+    const auto member =
+        std::ranges::find(status.etcd(), daemon.name(), &MetadataStatusAnswer::EtcdMember::name);
+    return is_well(daemon) &&
+           (!daemon.unreached().empty() || (member != status.etcd().end() && !member->answers()));
+  });
+  if (has_cut) votes = std::max(votes, std::min<int64_t>(Voting(status).Votes(), configured - 1));
   FindingDraft draft = findings.Add(
       Finding::DEGRADED, "metadata-votes", "metadata",
       absl::StrCat("only ", votes, " of ", configured, " etcd members vote: ", status.outlook()));
@@ -43,16 +55,15 @@ void AddMissingVotes(const MetadataStatusAnswer& status, Findings& findings) {
     std::string why = WhyNoVote(status, daemon);
     if (why.empty()) continue;
     causes.push_back(std::move(why));
-    if (daemon.runs() && !daemon.unreached().empty()) {
-      draft.Remedy("fix the network between the metadata hosts", {Do::REPAIR_NETWORK},
-                   "metadata daemon " + daemon.address());
-      continue;
+    const std::string machine = "metadata daemon " + daemon.address();
+    if (has_cut && is_well(daemon)) {
+      draft.Remedy("fix the network between the metadata hosts", {Do::REPAIR_NETWORK}, machine);
+      if (daemon.leads() || !daemon.unreached().empty()) continue;
     }
-    draft
-        .Remedy("fix the cause and restart the daemon; see {}",
-                {{Do::READ_LOG, {remedy::kMetadata}}, {Do::RESTART, {remedy::kMetadata}}},
-                "metadata daemon " + daemon.address())
-        .Remedy(RemedyForLostDaemon(daemon));
+    draft.Remedy("fix the cause and restart the daemon; see {}",
+                 {{Do::READ_LOG, {remedy::kMetadata}}, {Do::RESTART, {remedy::kMetadata}}},
+                 machine);
+    if (!daemon.leads()) draft.Remedy(RemedyForLostDaemon(daemon));
   }
   if (causes.empty()) {
     causes.emplace_back("an etcd member is down, cut off, or catching up");

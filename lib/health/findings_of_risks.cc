@@ -63,8 +63,8 @@ void AddRemediesOfRisk(const Risk& risk, bool loses_data, bool is_spread, Findin
                  {Do::SUPPLY_DRIVE,
                   {"storpoolctl placementGroup $0 addDisk DISK_ID", risk.table.place_tail()}});
   } else if (risk.own() != nullptr) {
-    draft.Remedy("keep more copies",
-                 {{"storpoolctl template $0 update replication 2 propagate", name}});
+    draft.Remedy("keep more copies", {{"storpoolctl template $0 update replication $1 propagate",
+                                       name, std::max(2u, risk.own()->replication())}});
   } else if (noun == "volume") {
     draft.Remedy("keep more copies", {{"storpoolctl volume $0 update replication 2", name}});
   }
@@ -84,14 +84,26 @@ bool AddRisk(const Risk& risk, const NodesByDomain& domains, Findings& findings)
     return risk.what_if.ExposureOf(risk.table.id(), metadata::Copies::kPlanned, domains, least);
   };
   WhatIf::Exposure exposed = exposure(risk.needed);
+  if (exposed.chains.empty()) return false;
+  const std::string subject = metadata::NameOfTable(risk.what_if.view().leader.state(), risk.table);
   // What is in the trash can be neither changed nor accepted.
   const auto is_trash = [](const WhatIf::Use& use) { return use.volume->deleted(); };
-  if (exposed.chains.empty() || std::ranges::all_of(risk.what_if.UsesOf(risk.table.id()), is_trash))
-    return false;
+  const auto& uses = risk.what_if.UsesOf(risk.table.id());
+  if (uses.empty()) return false;
+  if (std::ranges::all_of(uses, is_trash)) {
+    findings
+        .Add(Finding::NOTE, "trash-at-risk", subject,
+             absl::StrCat("what the trash holds of ", subject,
+                          " would not survive the loss of every ", risk.kind))
+        .Because(
+            "it has too few copies; it counts for what the cluster survives, and for maintenance")
+        .Until("it is purged")
+        .Remedy("wait, or purge it; this command lists it", {Do::WAIT, "storpoolctl trash list"});
+    return true;
+  }
   const WhatIf::Exposure lost = exposure(1);
   const bool loses_data = !lost.chains.empty();
   if (loses_data) exposed = lost;
-  const std::string subject = metadata::NameOfTable(risk.what_if.view().leader.state(), risk.table);
   const std::string whom =
       exposed.domains.size() > 3 ? "one " + risk.kind : absl::StrJoin(exposed.domains, " or ");
   FindingDraft draft =

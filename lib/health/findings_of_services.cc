@@ -8,6 +8,7 @@
 #include "absl/strings/str_join.h"
 #include "lib/base/size.h"
 #include "lib/health/disk_health.h"
+#include "lib/health/host_remedies.h"
 #include "lib/health/what_if.h"
 #include "lib/metadata/state/chains/maintenance.h"
 #include "lib/metadata/state/restore/jumps.h"
@@ -246,7 +247,7 @@ Findings OfClients(const HostsView& view, const Hosts& hosts, StatusAnswer& answ
         .Remedy("restart it; if that fails, see {}",
                 {{Do::RESTART, {remedy::kClient}}, {Do::READ_LOG, {remedy::kClient}}}, subject)
         .Remedy("detach its volumes by force; 'attach list' shows them",
-                {{"storpoolctl detach volume NAME client $0 force yes", id}});
+                StepsToDetachAll(leader.state(), client.id()));
   }
   return findings;
 }

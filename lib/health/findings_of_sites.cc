@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "lib/health/host_remedies.h"
 #include "lib/health/metadata_roles.h"
 #include "lib/health/sites.h"
 #include "lib/health/voting.h"
@@ -27,8 +28,8 @@ constexpr char kMoveGuests[] =
     "to run its guests in another site meanwhile, take their volumes from it";
 constexpr char kDetachByForce[] = "storpoolctl detach volume VOLUME all force yes";
 
-void AddLostSites(const HostsView& view, const metadata::Sites& sites, const Capacity& capacity,
-                  Findings& findings) {
+void AddLostSites(const HostsView& view, const Hosts& hosts, const metadata::Sites& sites,
+                  const Capacity& capacity, Findings& findings) {
   for (const SiteInfo& info : capacity.sites()) {
     const std::string site = sites.OfHost(info.hosts(0));
     if (info.status() != SiteInfo::DOWN || !sites.are_named() || !sites.all().contains(site)) {
@@ -36,6 +37,10 @@ void AddLostSites(const HostsView& view, const metadata::Sites& sites, const Cap
     }
     Steps removals;
     for (const std::string& host : info.hosts()) {
+      for (const uint32_t client : hosts.at(host).clients()) {
+        const Steps detach = StepsToDetachAll(view.leader.state(), client);
+        removals.insert(removals.end(), detach.begin(), detach.end());
+      }
       removals.push_back({"storpoolctl host $0 remove force noWait", host});
     }
     const bool is_cut_off = std::ranges::any_of(view.metadata.daemons(), [&](const auto& daemon) {
@@ -100,9 +105,7 @@ void AddSiteWithQuorum(const HostsView& view, const Hosts& hosts, const metadata
   } else if (!MetadataCandidates(view).all.empty() || !HostToRetire(view).empty()) {
     draft.Remedy("wait; the daemons are being moved", {Do::WAIT, "storpoolctl metadata status"});
   } else if (witness == nullptr && sites.all().size() == 2) {
-    draft.Remedy(
-        "join a witness in a third location: add 'witness' to the command that this prints",
-        {"storpoolctl cluster token"});
+    draft.Remedy("get a token, and join a witness in a third location", StepsToJoinWitness());
   } else if (witness != nullptr && sites.all().contains(sites.OfHost(witness->name()))) {
     draft.Remedy("move the witness to a third location, and then clear its site",
                  {{"storpoolctl host $0 site -", witness->name()}});
@@ -220,7 +223,7 @@ Findings OfSites(const WhatIf& what_if, const Hosts& hosts, const Capacity& capa
     AddRackWithQuorum(what_if, findings);
     return findings;
   }
-  AddLostSites(view, sites, capacity, findings);
+  AddLostSites(view, hosts, sites, capacity, findings);
   AddSiteWithQuorum(view, hosts, sites, findings);
   AddTablesOfSites(what_if, sites, findings);
   return findings;

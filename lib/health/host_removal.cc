@@ -25,6 +25,7 @@ namespace {
 constexpr int kDaemonsForFailover = 3;
 constexpr char kRelocatorIsOff[] =
     "its data cannot move while the relocator is off: 'relocator on'";
+constexpr char kChainsAreDown[] = "some of its chains are down: 'explain' shows what they need";
 
 // The metadata daemons, as far as they matter to a host that leaves.
 struct Handover {
@@ -87,6 +88,10 @@ std::string ObstacleToDrain(const metadata::Leader& leader, const Host& host) {
   const auto chains = metadata::ChainsOnDisks(state, disks);
   if (chains.empty()) return "";
   if (state.cluster().relocator_off()) return kRelocatorIsOff;
+  const auto is_down = [&](const auto* chain) {
+    return metadata::IsDown(state, leader.live(), *chain);
+  };
+  if (!host.removal_forced() && std::ranges::any_of(chains, is_down)) return kChainsAreDown;
   // The automatic policy lets copies share a host once fewer hosts stay than there are copies.
   const bool may_share = state.cluster().has_automatic();
   if (may_share && host.removal_forced()) return "";
@@ -153,8 +158,8 @@ void AddDrain(const metadata::Leader& leader, const std::string& host, HostRemov
   const std::string& blocked = leader.live().relocation_blocked();
   if (state.cluster().relocator_off()) {
     progress.add_obstacles(kRelocatorIsOff);
-  } else if (!moves && is_down) {
-    progress.add_obstacles("some of its chains are down: 'explain' shows what they need");
+  } else if (is_down) {
+    progress.add_obstacles(kChainsAreDown);
   } else if (all_wait || (!moves && !blocked.empty() && !awaited.empty())) {
     progress.add_obstacles(absl::StrCat("its chains also need ", absl::StrJoin(awaited, ", "),
                                         ": bring that back, or remove it first"));

@@ -6,6 +6,7 @@
 #include "absl/strings/str_join.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/health/metadata_health.h"
 #include "lib/health/what_if.h"
 #include "lib/metadata/state/cluster/sites.h"
 #include "lib/metadata/state/errors.h"
@@ -81,6 +82,22 @@ std::string NotOf(const std::vector<std::string>& fatal, const DomainsByName& do
 
 std::string Counted(size_t count, const std::string& noun) {
   return absl::StrCat(count, " ", noun, count == 1 ? "" : "s");
+}
+
+void NoteUnheardSuccessors(const HostsView& view, MetadataStatusAnswer& status) {
+  Voting after(view.metadata);
+  after.Lose(
+      [](const Voting::Part& part) { return part.daemon != nullptr && part.daemon->leads(); });
+  std::vector<std::string> names;
+  for (const Voting::Part* next : after.Leaders()) {
+    if (NodesMissing(view, *next->daemon) == 0) return;
+    names.push_back(NameOfDaemon(*next->daemon));
+  }
+  if (names.empty() || status.stands_still()) return;
+  status.set_outlook(
+      absl::StrCat("if the leader is lost, volumes may stop: some nodes cannot reach ",
+                   absl::StrJoin(names, " or "), "; see 'explain'"));
+  status.add_warnings(status.outlook());
 }
 
 absl::StatusOr<Loss> LossOf(const WhatIfRequest& request, const WhatIf& what_if) {

@@ -62,9 +62,10 @@ Finding::Remedy RemedyForLostDaemon(const Daemon& daemon) {
                         {{"storpoolctl metadata remove $0 force", daemon.name()}});
   }
   return remedy::Make(
-      "if the witness is permanently lost, remove it, and join another with the last command's "
-      "help",
-      {{"storpoolctl host $0 remove force", daemon.host()}, "storpoolctl cluster token"});
+      "if the witness is permanently lost, remove it, get a token, and join another",
+      {{"storpoolctl host $0 remove force", daemon.host()},
+       "storpoolctl cluster token",
+       "storpoolctl cluster join TOKEN witness"});
 }
 
 std::string WhyNoVote(const MetadataStatusAnswer& status, const Daemon& daemon) {

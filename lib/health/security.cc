@@ -15,6 +15,7 @@ namespace storpool::health {
 namespace {
 
 constexpr size_t kNamedHostsMax = 8;
+constexpr Duration kSilentAfter = Duration::Seconds(15);
 
 // A report stays true while its member is down. After the last phase nobody is waited for who is
 // down or has not reported yet: only the new secret lets it return.
@@ -42,9 +43,13 @@ void AdviseOnAddPhase(const metadata::State& state, SecurityStatusAnswer status,
   Steps steps;
   std::vector<SecurityStatusAnswer::Pending> members;
   std::set<std::string> restricted_down;
+  // Those that are down must not hold up the others.
+  const bool has_any_up = std::ranges::any_of(status.pending(), [&state](const auto& one) {
+    return one.up() && !IsRestricted(state, one.host());
+  });
   for (const SecurityStatusAnswer::Pending& one : status.pending()) {
     if (!IsRestricted(state, one.host())) {
-      members.push_back(one);
+      if (one.up() || !has_any_up) members.push_back(one);
     } else if (!one.up()) {
       restricted_down.insert("host " + one.host());
     }
@@ -60,9 +65,7 @@ void AdviseOnAddPhase(const metadata::State& state, SecurityStatusAnswer status,
   } else {
     for (const std::string& machine : restricted_down)
       steps.push_back(remedy::Step(Do::RESTART, {remedy::kClient}).At(machine));
-    draft.Remedy("start the clients of these restricted hosts, which need no file", steps)
-        .Remedy("or go on without them; each then needs a rekey",
-                {"storpoolctl secret rotate switch force yes"});
+    draft.Remedy("start the clients of these restricted hosts, which need no file", steps);
   }
 }
 
@@ -86,6 +89,11 @@ void AddRotationFinding(const metadata::State& state, const SecurityStatusAnswer
     draft.Remedy("wait, and start the daemons that are down",
                  {Do::WAIT, "storpoolctl secret rotate status --watch"});
   }
+  // No host can join in place of a lost one before the rotation has ended.
+  if (is_complete || std::ranges::any_of(status.pending(), &SecurityStatusAnswer::Pending::up))
+    return;
+  draft.Remedy("or go on without those that are down; each then needs the new file, or a rekey",
+               {{"storpoolctl secret rotate $0 force yes", next}});
 }
 
 void AddLeftBehindHosts(const metadata::State& state, const SecurityStatusAnswer& status,
@@ -179,7 +187,9 @@ SecurityStatusAnswer SecurityStatusOf(const HostsView& view) {
   };
   const auto look_at = [&](const std::string& member, const std::string& host,
                            const metadata::PeerFacts& facts) {
-    if (IsPending(facts.security, facts.up, status.rotation())) add(member, host, facts.up);
+    // The connection of a host that has lost power stays open.
+    const bool is_up = facts.up && view.now - facts.last_heard < kSilentAfter;
+    if (IsPending(facts.security, is_up, status.rotation())) add(member, host, is_up);
     if (facts.up || std::ranges::count(security.left_behind(), member) == 0) return;
     SecurityStatusAnswer::Pending& left = *status.add_left_behind();
     left.set_member(member);

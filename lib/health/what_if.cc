@@ -99,7 +99,11 @@ NodeSet NodesMissing(const HostsView& view, const MetadataStatusAnswer::Daemon& 
 }
 
 WhatIf::WhatIf(const HostsView& view, const Hosts& hosts, Instant now)
-    : view_(view), hosts_(hosts), state_(view.leader.state()), now_(now) {
+    : view_(view),
+      hosts_(hosts),
+      state_(view.leader.state()),
+      now_(now),
+      damage_(DamageOf(view.leader)) {
   domains_ = DomainsOf(hosts, TopologyWith(Copies::kCurrent));
 }
 
@@ -209,7 +213,9 @@ std::vector<WhatIf::Outcome> WhatIf::OutcomesOf(const Loss& loss, Copies copies)
   if (leaders.empty()) return {WithoutMetadata(loss, copies)};
   const bool hands_over = state_.cluster_level() >= model::kHandoverLevel;
   const auto leads = [](const Voting::Part* part) { return part->daemon->leads(); };
-  if (!hands_over && std::ranges::any_of(leaders, leads))
+  const bool is_nothing =
+      loss.disks.empty() && loss.nodes == 0 && loss.hosts.empty() && loss.links.empty();
+  if ((!hands_over || is_nothing) && std::ranges::any_of(leaders, leads))
     std::erase_if(leaders, std::not_fn(leads));
   const Topology after = After(loss, copies);
   std::map<NodeSet, std::pair<std::string, Topology>> views;  // by whom the leader hears
@@ -224,10 +230,11 @@ std::vector<WhatIf::Outcome> WhatIf::OutcomesOf(const Loss& loss, Copies copies)
     const NodeSet missing = NodesMissing(view_, *leader->daemon);
     seen.up &= ~missing;
     const NodeSet heard = seen.up;
-    if (hands_over && (!after.cuts.empty() || !loss.links.empty()) && NodesOf({host}) != 0) {
-      best = std::max(best, metadata::BestGroup(seen).rank.served());
-    }
     views.try_emplace(heard, host, std::move(seen));
+  }
+  for (const auto& [heard, view] : views) {
+    if (hands_over && views.size() > 1 && NodesOf({view.first}) != 0)
+      best = std::max(best, metadata::BestGroup(view.second).rank.served());
   }
   std::vector<Outcome> outcomes;
   for (const auto& [heard, view] : views) {
@@ -267,14 +274,27 @@ bool WhatIf::IsAffected(const Outcome& outcome, int spare) const {
   return false;
 }
 
+std::set<const Volume*> WhatIf::LosingLastGoodCopy(const Loss& loss) const {
+  std::set<const Volume*> volumes;
+  if (damage_.empty()) return volumes;
+  const Topology after = After(loss, Copies::kCurrent);
+  for (const auto& [volume, others] : damage_) {
+    const auto is_lost = [&after](uint32_t disk) { return after.lost_disks.test(disk); };
+    if (std::ranges::all_of(others, is_lost)) volumes.insert(volume);
+  }
+  return volumes;
+}
+
 bool WhatIf::Survives(const Loss& loss) const {
   return VotingAfter(loss, Voting(view_.metadata)).Continues() &&
+         LosingLastGoodCopy(loss).empty() &&
          std::ranges::none_of(OutcomesOf(loss, Copies::kCurrent),
                               [this](const Outcome& outcome) { return IsAffected(outcome, 0); });
 }
 
 bool WhatIf::SurvivesAnyDisk() const {
-  return Voting(view_.metadata).Continues() &&
+  const auto has_one_good_copy = [](const auto& block) { return block.second.size() == 1; };
+  return Voting(view_.metadata).Continues() && std::ranges::none_of(damage_, has_one_good_copy) &&
          std::ranges::none_of(OutcomesOf({}, Copies::kCurrent),
                               [this](const Outcome& outcome) { return IsAffected(outcome, 1); });
 }
@@ -306,6 +326,7 @@ void WhatIf::AddVolumes(const Loss& loss, const std::vector<Outcome>& worst,
       effects[volume] = std::max(effects[volume], effect);
     }
   }
+  for (const Volume* volume : LosingLastGoodCopy(loss)) effects[volume] = WhatIfAnswer::LOSES_DATA;
   if (effects.empty()) return;
   // A copy that is out of date can catch up only from a current one.
   const Topology after = After(loss, Copies::kCurrent);
@@ -395,8 +416,10 @@ WhatIfAnswer WhatIf::Answer(const Loss& loss) const {
   AddCutOffHosts(loss, outcomes, answer);
   answer.set_survives(answer.volumes().empty());
   answer.set_summary(SummaryOf(answer));
-  if (answer.lose_data() > 0)
+  const size_t by_damage = LosingLastGoodCopy(loss).size();
+  if (answer.lose_data() > by_damage)
     answer.add_causes("all current copies of some data are among the lost");
+  if (by_damage > 0) answer.add_causes("some blocks are damaged on all the disks that remain");
   if (answer.stop() > 0) {
     answer.add_causes(answer.metadata_continues()
                           ? "the current copies of some data are on hosts that are down or cut off"

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "lib/health/damage.h"
 #include "lib/health/hosts.h"
 #include "lib/health/voting.h"
 #include "lib/metadata/leader/live/topology.h"
@@ -86,6 +87,7 @@ class WhatIf {
   std::vector<Outcome> OutcomesOf(const Loss& loss, metadata::Copies copies) const;
   Outcome WithoutMetadata(const Loss& loss, metadata::Copies copies) const;
   bool IsAffected(const Outcome& outcome, int spare) const;
+  std::set<const Volume*> LosingLastGoodCopy(const Loss& loss) const;
   Effects EffectsOf(const Outcome& outcome) const;
   void AddVolumes(const Loss& loss, const std::vector<Outcome>& worst, WhatIfAnswer& answer) const;
   void AddCutOffHosts(const Loss& loss, const std::vector<Outcome>& outcomes,
@@ -95,6 +97,7 @@ class WhatIf {
   const Hosts& hosts_;
   const metadata::State& state_;
   const Instant now_;
+  const Damage damage_;
   FailureDomains domains_;
   mutable std::map<metadata::Copies, metadata::Topology> topologies_;
 };
@@ -106,6 +109,8 @@ bool IsCutOff(const HostsView& view, uint32_t node, Instant now);
 metadata::NodeSet NodesMissing(const HostsView& view, const MetadataStatusAnswer::Daemon& daemon);
 
 // losses.cc
+// Corrects the outlook if metadata would have a next leader, but one that some nodes do not reach.
+void NoteUnheardSuccessors(const HostsView& view, MetadataStatusAnswer& status);
 absl::StatusOr<Loss> LossOf(const WhatIfRequest& request, const WhatIf& what_if);
 Survival SurvivalOf(const WhatIf& what_if);
 // "1 volume", "3 volumes".

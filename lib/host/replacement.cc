@@ -77,15 +77,20 @@ absl::Status Replacement::Check(const DiskListAnswer& list, uint64_t drive_bytes
     return remedy::Advise(OfDisk(id(), "is being opened by its node"), "wait for that, and {}",
                           {remedy::Do::WAIT, remedy::Do::REPEAT});
   }
-  return IsUp(old_) ? CheckCanDrain(list, drive_bytes) : CheckNothingIsLost();
+  return IsUp(old_) ? CheckCanDrain(list, drive_bytes) : CheckNothingIsLost(list);
 }
 
-absl::Status Replacement::CheckNothingIsLost() {
+// If the current copies are lost, an older one on this disk may be the best that is left.
+absl::Status Replacement::CheckNothingIsLost(const DiskListAnswer& list) {
+  const auto may_need_it = [&](uint32_t awaited) {
+    const DiskInfo* info = FindDisk(list, awaited);
+    return awaited == id() || (old_.chains() > 0 && info != nullptr && SharesGroup(*info, old_));
+  };
   SP_ASSIGN_OR_RETURN(const VolumeStatusAnswer status, admin_.Ask(VolumeStatusRequest()));
   std::set<uint32_t> others;
   given_up_.clear();
   for (const VolumeStatus& volume : status.volumes()) {
-    if (std::ranges::count(volume.down_disks(), id()) == 0) continue;
+    if (std::ranges::none_of(volume.down_disks(), may_need_it)) continue;
     given_up_.push_back(absl::StrCat(volume.snapshot() ? "snapshot " : "volume ",
                                      volume.name().empty() ? "~" + volume.global_id() : "",
                                      volume.name()));
@@ -221,7 +226,11 @@ absl::Status Replacement::Drain(uint32_t successor) {
   for (int blocked_looks = 0;; admin_.Pause(kDrainPoll)) {
     SP_ASSIGN_OR_RETURN(const std::optional<DrainProgress> progress,
                         Look(successor, blocked_looks));
-    if (!progress) return IsUp(old_) ? absl::OkStatus() : CheckNothingIsLost();
+    if (!progress && IsUp(old_)) return absl::OkStatus();
+    if (!progress) {
+      SP_ASSIGN_OR_RETURN(const DiskListAnswer list, admin_.Ask(DiskListRequest()));
+      return CheckNothingIsLost(list);
+    }
     if (!options_.on_progress(*progress)) return OfDisk(id(), "is still being drained");
   }
 }

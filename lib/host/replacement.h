@@ -64,7 +64,7 @@ class Replacement {
  private:
   uint32_t id() const { return old_.disk().id(); }
   absl::Status Step(const std::string& text, const std::function<absl::Status()>& action) const;
-  absl::Status CheckNothingIsLost();
+  absl::Status CheckNothingIsLost(const DiskListAnswer& list);
   absl::Status CheckRelocatorIsOn(const RelocatorStatusAnswer& relocator) const;
   absl::Status CheckCanDrain(const DiskListAnswer& list, uint64_t drive_bytes) const;
   absl::Status Release() const;

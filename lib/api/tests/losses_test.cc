@@ -147,8 +147,37 @@ TEST_F(LossesTest, NodesThatDoNotReachAFollowerEndFailover) {
               testing::Contains(HasSubstr("node 2 cannot reach the metadata daemon at c:7480")));
   EXPECT_THAT(Status().survival().except(), ElementsAre("host a"));
   EXPECT_EQ(WhatIf("hosts: 'a'")->cut_off_hosts_size(), 2);
+  EXPECT_TRUE(WhatIf("")->survives());
+  EXPECT_TRUE(WhatIf("disks: 301")->survives());
+  EXPECT_THAT(Call<MetadataStatusAnswer>(MetadataStatusRequest())->outlook(),
+              HasSubstr("if the leader is lost, volumes may stop"));
+  const auto may_stop = [this] {
+    return Call<MaintenanceStatusAnswer>(Parsed<MaintenanceStatusRequest>("node: 1"))->may_stop();
+  };
+  EXPECT_FALSE(may_stop());
   report(false);
   EXPECT_TRUE(Status().survival().any_host());
+  EXPECT_TRUE(may_stop());
+}
+
+TEST_F(LossesTest, TheLastGoodCopyOfADamagedBlockCounts) {
+  LayOut("---");
+  const uint64_t lineage = cluster.leader().state().FindVolume("v")->lineage();
+  for (const int node : {1, 2}) {
+    EXPECT_TRUE(WhatIf("hosts: 'c'")->survives());
+    ToMetadata message;
+    for (const int disk : {100 * node + 1, 100 * node + 2}) {
+      DiskRoom& room = *message.mutable_heartbeat()->add_disks();
+      room = *cluster.leader().live().room(static_cast<uint32_t>(disk));
+      room.mutable_scrub()->add_lost()->set_lineage(lineage);
+    }
+    cluster.node(node).Say(message);
+  }
+  EXPECT_EQ(WhatIf("hosts: 'c'")->lose_data(), 1u);
+  EXPECT_THAT(WhatIf("hosts: 'c'")->causes(), ElementsAre(HasSubstr("damaged")));
+  EXPECT_TRUE(WhatIf("hosts: 'a'")->survives());
+  EXPECT_FALSE(Status().survival().any_disk());
+  EXPECT_EQ(Status().survival().except_size(), 1);
 }
 
 TEST_F(LossesTest, AnExternalEtcdMemberMayRunOnAnyHost) {
@@ -203,6 +232,40 @@ TEST_F(LossesTest, TheTrashCountsAndAnEmptyTemplateIsNoEmergency) {
   EXPECT_THAT(answer.volumes(0).name(), testing::StartsWith("*"));
   EXPECT_THAT(Status().survival().except(), ElementsAre("host d"));
   EXPECT_EQ(Risk(), "");
+  const StatusAnswer later = Status();
+  EXPECT_EQ(std::ranges::count(later.findings(), "trash-at-risk", &Finding::kind), 1);
+  EXPECT_THAT(
+      Call<MaintenanceStatusAnswer>(Parsed<MaintenanceStatusRequest>("node: 4"))->obstacles(),
+      testing::Contains(HasSubstr("in the trash needs this node")));
+}
+
+TEST_F(LossesTest, TheRemedyOfARiskTakesNoCopyAway) {
+  LayOut("---");
+  ASSERT_EQ(Change<TemplateCreateRequest>("name: 'u' replication: 1 place_all: 'default'"),
+            absl::OkStatus());
+  ASSERT_TRUE(cluster.CreateVolume("w", "u").ok());
+  ASSERT_EQ(Change<TemplateUpdateRequest>("name: 'u' replication: 3"), absl::OkStatus());
+  const StatusAnswer status = Status();
+  const auto risk = std::ranges::find(status.findings(), "data-at-risk", &Finding::kind);
+  ASSERT_NE(risk, status.findings().end());
+  EXPECT_THAT(risk->remedies(0).commands(),
+              ElementsAre("storpoolctl template u update replication 3 propagate"));
+}
+
+// The leader hears neither b nor, through b, the leader of etcd.
+TEST_F(LossesTest, ACutInOneDirectionIsNoReasonToRestartTheLeader) {
+  LayOut("---");
+  quorum_.status.mutable_etcd(0)->set_lacks_majority(true);
+  quorum_.status.mutable_etcd(1)->set_answers(false);
+  quorum_.status.mutable_etcd(1)->add_unreached_from("a");
+  quorum_.status.mutable_etcd(0)->add_unreached_from("b");
+  const StatusAnswer status = Status();
+  const auto votes = std::ranges::find(status.findings(), "metadata-votes", &Finding::kind);
+  ASSERT_NE(votes, status.findings().end());
+  EXPECT_THAT(votes->text(), HasSubstr("only 2 of 3"));
+  EXPECT_THAT(votes->remedies(0).text(), HasSubstr("fix the network"));
+  for (const Finding::Remedy& remedy : votes->remedies())
+    EXPECT_TRUE(remedy.host() != "a" || remedy.commands().empty()) << remedy.text();
 }
 
 TEST_F(LossesTest, UnknownPartsAreRefused) {

@@ -154,8 +154,8 @@ void AddFaultTolerance(MetadataStatusAnswer& answer) {
     AddWarning({"metadata has fewer than three votes in etcd: " + answer.outlook(),
                 "a third daemon is missing, or is still joining",
                 "three daemons vote",
-                "wait if one is joining; otherwise join another host with disks, or a witness",
-                {"storpoolctl metadata status", "storpoolctl cluster token"}},
+                "unless one is joining, get a token, and join a witness or another host with disks",
+                {"storpoolctl cluster token", "storpoolctl cluster join TOKEN witness"}},
                answer);
   }
   AddSpaceWarnings(answer);
