@@ -55,9 +55,9 @@ UnlockedDevice::UnlockedDevice(env::Reactor& reactor, BufferPool& pool, env::Mem
 }
 
 void KeyServerBay::Open(const std::string& path, absl::AnyInvocable<void(node::NodeDisk)> done) {
-  reactor_.Post([path, done = std::move(done)]() mutable {
-    done({.name = path, .device_class = "", .missing = absl::NotFoundError("no such drive")});
-  });
+  node::NodeDisk drive = find_(path).value_or(node::NodeDisk{
+      .name = path, .device_class = "", .missing = absl::NotFoundError("no such drive")});
+  reactor_.Post([drive = std::move(drive), done = std::move(done)]() mutable { done(drive); });
 }
 
 void KeyServerBay::Locate(env::Device&, bool, absl::AnyInvocable<void(absl::Status)> done) {
@@ -67,7 +67,9 @@ void KeyServerBay::Locate(env::Device&, bool, absl::AnyInvocable<void(absl::Stat
 void KeyServerBay::Unlock(env::Device& device, const chunkstore::KeyArea& keys,
                           absl::AnyInvocable<void(absl::StatusOr<env::DiskCiphers>)> done) {
   site_.work[Feature::kGrownDisks] += keys.header().size_bytes < device.info().size_bytes;
-  auto answer = [&site = site_, done = std::move(done)]() mutable {
+  const DiskId disk(static_cast<uint16_t>(keys.header().disk));
+  auto answer = [&site = site_, disk, done = std::move(done)]() mutable {
+    if (site.disks[disk].key_is_lost) return done(absl::PermissionDeniedError("no key fits"));
     if (site.key_server_is_up) {
       ++site.work[Feature::kEncryption];
       return done(env::DiskCiphers{std::make_unique<Scrambler>(), std::make_unique<Scrambler>()});

@@ -4,9 +4,11 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "lib/env/encrypted_device.h"
 #include "lib/node/node.h"
@@ -34,10 +36,14 @@ class UnlockedDevice {
   std::optional<env::EncryptedDevice> decrypted_;
 };
 
-// Gives keys while Site::key_server_is_up. It has no further drives.
+// Gives keys while Site::key_server_is_up.
 class KeyServerBay final : public node::DriveBay {
  public:
-  KeyServerBay(Site& site, env::Reactor& reactor) : site_(site), reactor_(reactor) {}
+  // Returns none if there is no such drive.
+  using FindDrive = std::function<std::optional<node::NodeDisk>(const std::string& path)>;
+
+  KeyServerBay(Site& site, env::Reactor& reactor, FindDrive find)
+      : site_(site), reactor_(reactor), find_(std::move(find)) {}
 
   void Open(const std::string& path, absl::AnyInvocable<void(node::NodeDisk)> done) override;
   void Release(env::Device&) override {}
@@ -48,6 +54,7 @@ class KeyServerBay final : public node::DriveBay {
  private:
   Site& site_;
   env::Reactor& reactor_;
+  const FindDrive find_;
   std::deque<env::Timer> answers_;
 };
 

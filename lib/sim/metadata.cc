@@ -6,7 +6,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/guarded_commands.h"
-#include "lib/api/unanswered.h"
 #include "lib/base/check.h"
 #include "lib/dashboard/dashboard.h"
 #include "lib/env/memory/memory_key_value.h"
@@ -15,6 +14,7 @@
 #include "lib/metadata/state/core/keys.h"
 #include "lib/metadata/state/restore/backup.h"
 #include "lib/server/metadata_daemon/daemon.h"
+#include "lib/sim/at_leader.h"
 #include "lib/sim/metadata_group.h"
 #include "storpool/v1/metadata_log.pb.h"
 
@@ -47,25 +47,6 @@ env::MemoryKeyValueStore RestoredFrom(const std::string& backup, bool backup_onl
 
 }  // namespace
 
-// What a daemon asks of the one that leads: nothing but its state.
-class SimMetadata::AtLeader final : public api::Commands {
- public:
-  explicit AtLeader(SimMetadata& metadata) : metadata_(metadata) {}
-  void Run(const google::protobuf::Message&, std::shared_ptr<google::protobuf::Message>,
-           metadata::Caller, Ended ended) override {
-    ended(api::NoLeader());
-  }
-  void Backup(api::Done<BackupPieces> done) override {
-    if (!metadata_.running()) return done(api::NoLeader());
-    metadata_.admin().Backup(std::move(done));
-  }
-  uint64_t generation() const override { return 0; }
-  bool runs_here() const override { return false; }
-
- private:
-  SimMetadata& metadata_;
-};
-
 // Its store is its own member, but the daemon writes through it.
 class SimMetadata::Daemon final : private env::KeyValueStore {
  public:
@@ -85,6 +66,9 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
   bool is_clone() const { return name_ != host_; }
   const absl::Status& clone_status() const { return clone_status_; }
   bool shares_log() const { return metadata_.store_ && host_ != kFormer; }
+  bool is_member() const {
+    return std::ranges::count(metadata_.store_->votes().members(), host_) > 0;
+  }
   bool has_all() const { return shares_log() || daemon().state().applied() >= own_log_.last_index; }
 
   void Start() {
@@ -98,6 +82,7 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
     if (const SimKeyring* keyring = site.KeyringOf(ControlNetwork::kMetadata)) {
       settings.leader.keys = settings.self.keys = [keyring] { return keyring->keys(); };
     }
+    settings.self.join_support = site.seams.join_support;
     settings.leader.random = [&site] { return site.world.random().Next(); };
     settings.elsewhere = [this](const std::string&) {
       if (life_->daemon != nullptr && metadata_.Leading() == this) ++metadata_.other_lives_;
@@ -229,7 +214,7 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
     };
     events.on_halt = [this](const absl::Status& why) {
       metadata_.site_.log.Add(host_, why.ToString());
-      SP_CHECK(is_clone());
+      SP_CHECK(is_clone() || !is_member());
       clone_status_.Update(why);
     };
     if (const Site& site = metadata_.site_; site.layout != Layout::kNoSites) {
@@ -248,8 +233,7 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
     StoreVotes& votes = metadata_.store_->votes();
     votes.SetRunning(host_, true);
     if (!votes.members().empty())
-      life_->group = std::make_unique<SimMetadataGroup>(
-          *log, votes, host_, metadata_.site_.KeyringOf(ControlNetwork::kMetadata));
+      life_->group = std::make_unique<SimMetadataGroup>(*log, votes, host_, metadata_.site_);
     life_->log = std::move(log);
     BeginLog();
   }
@@ -335,8 +319,31 @@ void SimMetadata::Start() {
 
 void SimMetadata::StartOne(const std::string& host) {
   for (const auto& daemon : daemons_) {
-    if (daemon->host() == host) daemon->Start();
+    if (daemon->host() == host && !daemon->running()) daemon->Start();
   }
+}
+
+void SimMetadata::Join(const std::string& host) {
+  auto daemon = std::make_unique<Daemon>(*this, host);
+  if (const Daemon* leading = Leading()) daemon->BeginAnew(leading->state());
+  store_->votes().AddMember(host);
+  site_.control.AddMetadataHost(host);
+  daemons_.emplace_back(std::move(daemon))->Start();
+}
+
+void SimMetadata::Tick() {
+  std::erase_if(daemons_, [](const std::unique_ptr<Daemon>& daemon) {
+    if (daemon->is_member() || (daemon->running() && daemon->clone_status().ok())) return false;
+    daemon->Crash(/*power_lost=*/false);
+    return true;
+  });
+  for (const auto& daemon : daemons_) {
+    if (daemon->running()) daemon->daemon().Tick();
+  }
+}
+
+bool SimMetadata::has_daemon(const std::string& host) const {
+  return std::ranges::count(daemons_, host, &Daemon::host) > 0;
 }
 
 void SimMetadata::CutMembers(const std::string& one, const std::string& other, bool cut) {

@@ -25,7 +25,8 @@ namespace storpool::sim {
 
 class SimMetadata {
  public:
-  // `counts_votes`: each daemon runs a member of the store, which needs a quorum of them.
+  // `counts_votes`: each daemon runs a member of the store, which needs a quorum of them. With no
+  // `daemons`, they all come by Join.
   SimMetadata(Site& site, int daemons, bool counts_votes);
   SimMetadata(const SimMetadata&) = delete;
   SimMetadata& operator=(const SimMetadata&) = delete;
@@ -34,6 +35,11 @@ class SimMetadata {
   // Those that do not run.
   void Start();
   void StartOne(const std::string& host);
+  // A further daemon with a member of the store. It starts from the leader's state, if one leads.
+  void Join(const std::string& host);
+  // What each daemon does once a second. Those that were removed end.
+  void Tick();
+  bool has_daemon(const std::string& host) const;
   // One of them, more often than not the one that leads.
   void Crash(bool power_lost);
   void CrashAll(bool power_lost);
@@ -106,7 +112,6 @@ class SimMetadata {
 
  private:
   class Daemon;
-  class AtLeader;
   Daemon& Newest() const;
   Daemon* Leading() const;
   Daemon& Choose();

@@ -1,5 +1,5 @@
 // What a simulated daemon knows of the others and of etcd. It stands for EtcdMetadataGroup, and
-// draws its conclusions by the same functions. Daemons neither join nor leave.
+// draws its conclusions by the same functions. Daemons join without a ticket (SimMetadata::Join).
 #pragma once
 
 #include <algorithm>
@@ -17,10 +17,13 @@ namespace storpool::sim {
 
 class SimMetadataGroup final : public api::MetadataGroup {
  public:
-  // All outlive it. The daemons share `keyring`, which may be nullptr.
-  SimMetadataGroup(const shared_log::SharedLog& log, const StoreVotes& votes, std::string own,
-                   const SimKeyring* keyring)
-      : log_(log), votes_(votes), own_(std::move(own)), keyring_(keyring) {}
+  // All outlive it.
+  SimMetadataGroup(shared_log::SharedLog& log, StoreVotes& votes, std::string own, Site& site)
+      : log_(log),
+        votes_(votes),
+        own_(std::move(own)),
+        seams_(site.seams),
+        keyring_(site.KeyringOf(ControlNetwork::kMetadata)) {}
 
   std::vector<std::string> Unreached() const {
     std::vector<std::string> members = votes_.members();
@@ -54,23 +57,30 @@ class SimMetadataGroup final : public api::MetadataGroup {
           daemon.name, daemon.own ? Unreached() : daemon.condition.unreached,
           [](const std::string&) { return true; }, status);
     }
-    health::AddOutlook(status);
+    seams_.judge_metadata ? seams_.judge_metadata(status) : health::AddOutlook(status);
     return status;
   }
 
-  void Remove(const MetadataRemoveRequest&, absl::AnyInvocable<void(absl::Status)> done) override {
-    done(Fixed());
+  void Remove(const MetadataRemoveRequest& request,
+              absl::AnyInvocable<void(absl::Status)> done) override {
+    const absl::StatusOr<std::string> name = log_.Removable(request.daemon(), request.force());
+    if (!name.ok()) return done(name.status());
+    votes_.RemoveMember(*name);
+    log_.Remove(*name, std::move(done));
   }
-  absl::StatusOr<std::string> MakeTicket() override { return Fixed(); }
-  absl::StatusOr<std::string> TakeTicket(const std::string&) override { return Fixed(); }
+  absl::StatusOr<std::string> MakeTicket() override { return NoTickets(); }
+  absl::StatusOr<std::string> TakeTicket(const std::string&) override { return NoTickets(); }
 
  private:
-  static absl::Status Fixed() { return absl::UnimplementedError("simulated daemons stay"); }
+  static absl::Status NoTickets() {
+    return absl::UnimplementedError("simulated daemons need no ticket");
+  }
 
-  const shared_log::SharedLog& log_;
-  const StoreVotes& votes_;
+  shared_log::SharedLog& log_;
+  StoreVotes& votes_;
   const std::string own_;
-  const SimKeyring* const keyring_;
+  const Seams& seams_;
+  const SimKeyring* const keyring_;  // which the daemons share; may be nullptr
 };
 
 }  // namespace storpool::sim

@@ -24,6 +24,7 @@ namespace {
 constexpr Duration kFormatTime = Duration::Seconds(20);
 constexpr char kResyncLacksSpace[] = "is too full to be resynced";
 constexpr char kCloneSuffix[] = "-clone";
+constexpr size_t kBays = 64;
 constexpr uint16_t kClonedDiskOffset = 2000;  // keeps the faults of the original away
 
 // The link of a process; silent once the process is dead.
@@ -92,6 +93,7 @@ class SimLink final : public control::MetadataLink, private control::MetadataLin
 SimNode::SimNode(Site& site, NodeId id, std::vector<DiskId> disks, const env::DeviceInfo& disk_info,
                  DiskLatency latency)
     : site_(site), id_(id), host_(absl::StrCat("node", id.value())) {
+  if (site.has_spare_bays) disks_.reserve(kBays);  // Open devices point into it.
   for (const DiskId disk : disks) {
     disks_.push_back({disk, env::MemoryDisk(disk_info)});
     disks_.back().disk.set_latency(
@@ -145,6 +147,28 @@ void SimNode::Format() {
   }
 }
 
+std::string SimNode::PathOf(DiskId disk) { return absl::StrCat("/disk", disk.value()); }
+
+void SimNode::AddDisk(DiskHere disk) {
+  SP_CHECK(disks_.size() < disks_.capacity());
+  FormatDisk(site_, *site_.world.MakeReactor(), disk, StoreId(site_.world.random().Next()));
+  disks_.push_back(std::move(disk));
+}
+
+node::NodeDisk SimNode::Plug(Thread& thread, DiskHere& disk) {
+  thread.devices.push_back(
+      std::make_unique<SimDevice>(site_, *thread.reactor, &disk.disk, disk.id));
+  thread.journals.push_back(
+      disk.journal
+          ? std::make_unique<SimDevice>(site_, *thread.reactor, &*disk.journal, JournalOf(disk.id))
+          : nullptr);
+  // Names are in messages, whose bytes decide the runs of recorded seeds.
+  const std::string name = PathOf(disk.id).substr(site_.has_spare_bays ? 0 : 1);
+  node::NodeDisk plugged = {thread.devices.back().get(), name, "ssd"};
+  plugged.journal = thread.journals.back().get();
+  return plugged;
+}
+
 node::NodeOptions SimNode::OptionsOf(Thread& thread, const std::vector<DiskHere*>& disks) {
   node::NodeOptions options;
   options.id = id_;
@@ -156,18 +180,16 @@ node::NodeOptions SimNode::OptionsOf(Thread& thread, const std::vector<DiskHere*
   for (DiskHere* disk : disks) {
     if (site_.seams.before_start) site_.seams.before_start(disk->id, disk->disk);
     if (site_.disks_grow && disk->is_encrypted) UnderstateSize(disk->disk);
-    thread.devices.push_back(
-        std::make_unique<SimDevice>(site_, *thread.reactor, &disk->disk, disk->id));
-    options.disks.push_back(
-        {thread.devices.back().get(), absl::StrCat("disk", disk->id.value()), "ssd"});
-    thread.journals.push_back(disk->journal ? std::make_unique<SimDevice>(site_, *thread.reactor,
-                                                                          &*disk->journal,
-                                                                          JournalOf(disk->id))
-                                            : nullptr);
-    options.disks.back().journal = thread.journals.back().get();
+    options.disks.push_back(Plug(thread, *disk));
   }
-  if (std::ranges::any_of(disks_, &DiskHere::is_encrypted)) {
-    thread.bay = std::make_unique<KeyServerBay>(site_, *thread.reactor);
+  if (site_.has_spare_bays || std::ranges::any_of(disks_, &DiskHere::is_encrypted)) {
+    const auto find = [this, &thread](const std::string& path) -> std::optional<node::NodeDisk> {
+      for (DiskHere& disk : disks_) {
+        if (site_.has_spare_bays && PathOf(disk.id) == path) return Plug(thread, disk);
+      }
+      return std::nullopt;
+    };
+    thread.bay = std::make_unique<KeyServerBay>(site_, *thread.reactor, find);
     options.bay = thread.bay.get();
   }
   if (!host_.ends_with(kCloneSuffix)) {

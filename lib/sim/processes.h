@@ -65,6 +65,9 @@ class SimNode {
     bool is_encrypted = false;
   };
   std::vector<DiskHere>& disks() { return disks_; }
+  static std::string PathOf(DiskId disk);
+  // A blank disk, which is formatted. The node may run.
+  void AddDisk(DiskHere disk);
 
  private:
   struct Thread {
@@ -83,6 +86,7 @@ class SimNode {
     bool started = false;
     bool stopping = false;
   };
+  node::NodeDisk Plug(Thread& thread, DiskHere& disk);
   node::NodeOptions OptionsOf(Thread& thread, const std::vector<DiskHere*>& disks);
 
   Site& site_;

@@ -30,10 +30,14 @@
 #include "lib/wire/messages.h"
 
 namespace storpool {
+class MetadataStatusAnswer;
 class StatusAnswer;
 class WhatIfAnswer;
 class WhatIfRequest;
 }  // namespace storpool
+namespace storpool::api {
+class JoinSupport;
+}
 namespace storpool::node {
 struct NodeOptions;
 }
@@ -94,6 +98,10 @@ struct Seams {
   std::function<void(google::protobuf::Message& request)> from_pod = nullptr;
   // May change the id with which the dashboard's page sends a change.
   std::function<void(std::string& request_id)> from_page = nullptr;
+  // Adds the outlook and the warnings to the state of the metadata daemons. Without it they only
+  // get the outlook.
+  std::function<void(MetadataStatusAnswer& status)> judge_metadata = nullptr;
+  api::JoinSupport* join_support = nullptr;
 };
 
 // What passed, by what was seen of it from outside.
@@ -132,6 +140,7 @@ struct DiskState {
   int slowness = 1;                  // requests take so many times as long
   bool silent = false;               // requests are taken, and answered when this is over
   bool is_full = false;              // full_disk.h
+  bool key_is_lost = false;          // An encrypted disk does not open.
   std::deque<BatchWritten> written;  // of this life, the newest last
   // Offsets in bytes. A read that covers one fails after seconds of retries; a write repairs it.
   std::set<uint64_t> bad_sectors;
@@ -167,6 +176,7 @@ struct Site {
   Work work = {};
   bool clients_have_own_hosts = false, pods = false, dashboards = false;  // as in ClusterOptions
 
+  bool has_spare_bays = false;  // A running node can open a disk that was added to SimNode::disks.
   std::map<std::string, std::string> machines = {};  // by process, with Layout::kListed
 
   std::string HostOf(const std::string& process) const {

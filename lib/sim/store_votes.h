@@ -23,6 +23,11 @@ class StoreVotes {
 
   // Each is named as the daemon that runs it, and is down at first.
   void set_members(std::vector<std::string> members) { members_ = std::move(members); }
+  void AddMember(const std::string& member) { members_.push_back(member); }
+  void RemoveMember(const std::string& member) {
+    std::erase(members_, member);
+    SetRunning(member, false);
+  }
   void SetRunning(const std::string& member, bool runs);
   void Cut(const std::string& one, const std::string& other, bool cut);
   void EndCuts() {

@@ -1,0 +1,65 @@
+// Every printed remedy leads out. REPAIR_SEEDS says how many histories are run.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <set>
+#include <string>
+
+#include "tests/repairs/repair_run.h"
+
+namespace storpool::sim {
+namespace {
+
+bool HasWord(const remedy::Remedy& remedy, const std::string& word) {
+  return std::ranges::any_of(remedy.steps(), [&word](const RemedyStep& step) {
+    return std::ranges::count(step.words(), word) > 0;
+  });
+}
+
+// The first history that fails with the planted bug must pass without it.
+absl::Status FirstFailure(RepairOptions options) {
+  for (uint64_t seed = 1; seed <= 60; ++seed) {
+    absl::Status status = RunRepairs(seed, options).status;
+    if (status.ok()) continue;
+    options.spoil = nullptr;
+    EXPECT_EQ(RunRepairs(seed, options).status, absl::OkStatus()) << "seed " << seed;
+    return status;
+  }
+  return absl::OkStatus();
+}
+
+TEST(RepairsTest, EachHistoryEndsHealthyAndProtected) {
+  const char* const more = std::getenv("REPAIR_SEEDS");
+  const uint64_t count = more == nullptr ? 50 : std::strtoull(more, nullptr, 10);
+  std::set<std::string> faults;
+  for (uint64_t seed = 1; seed <= count; ++seed) {
+    const RepairResult result = RunRepairs(seed);
+    EXPECT_EQ(result.status, absl::OkStatus()) << "seed " << seed << "\n" << result.notes;
+    faults.insert(result.faults.begin(), result.faults.end());
+  }
+  EXPECT_EQ(faults.size(), std::size(kFaultNames));
+}
+
+// The rotation then waits for the lost host's replacement, which cannot join during a rotation.
+TEST(RepairsTest, ACircularRemedyIsCaught) {
+  const auto spoil = [](remedy::Remedy& remedy) {
+    if (HasWord(remedy, "rotate") && HasWord(remedy, "force"))
+      remedy = remedy::Make("first replace the lost host", {"storpoolctl cluster token"});
+  };
+  const absl::Status status = FirstFailure({{Fault::kHost, Fault::kRotation}, spoil});
+  EXPECT_EQ(status.code(), absl::StatusCode::kFailedPrecondition) << status;
+}
+
+// A join in place of a lost host is forced, where the host's drives would have done.
+TEST(RepairsTest, ANeedlessForceIsCaught) {
+  const auto spoil = [](remedy::Remedy& remedy) {
+    if (remedy.steps(0).action() == remedy::Do::SET_OPTION && HasWord(remedy, "disks"))
+      remedy = remedy::Option("{}", {"force"});
+  };
+  const absl::Status status = FirstFailure({{Fault::kDrive, Fault::kDrive, Fault::kHost}, spoil});
+  EXPECT_EQ(status.code(), absl::StatusCode::kDataLoss) << status;
+}
+
+}  // namespace
+}  // namespace storpool::sim
