@@ -12,16 +12,17 @@
 #include "absl/strings/str_join.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/execute.h"
+#include "cli/commands/setup_output.h"
 #include "cli/commands/setup_parameters.h"
 #include "lib/api/join_token.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/reasons.h"
 #include "lib/embed/disks/disk_key.h"
-#include "lib/host/activation.h"
 #include "lib/host/admission.h"
 #include "lib/host/continuation.h"
 #include "lib/host/leave.h"
+#include "lib/host/rebuild.h"
 #include "lib/host/renumber.h"
 #include "lib/host/setup.h"
 #include "lib/host/supervisor.h"
@@ -66,86 +67,6 @@ std::string JoinTokenOf(Session& session, const Arguments& arguments) {
   std::string token = arguments.Text("TOKEN");
   if (token == "-") std::getline(session.world.in, token = "");
   return token;
-}
-
-absl::Status AddKeysToSave(rpc::AdminClient& admin, const host::HostConfig& config,
-                           Output& output) {
-  if (config.disk_key.empty()) return absl::OkStatus();
-  SP_ASSIGN_OR_RETURN(const SecurityStatusAnswer security, admin.Ask(SecurityStatusRequest()));
-  const bool is_recoverable = !security.disks().recovery_key().empty();
-  output.data["diskKey"] = config.disk_key;
-  output.data["clusterRecoveryKey"] = is_recoverable;
-  absl::StrAppend(
-      &output.text, "Its disks are encrypted with the key ", config.disk_key, ".\n",
-      is_recoverable
-          ? "Save the cluster's recovery key off the hosts: it opens the disks if that key is "
-            "lost.\n"
-          : "Save that key off this host: without it, a reinstall loses the disks' data.\n");
-  return absl::OkStatus();
-}
-
-absl::Status DescribeNewHost(const host::HostLayout& layout, const host::HostConfig& config,
-                             bool with_token, Output& output) {
-  const auto admin = host::ConnectAsHost(layout, config);
-  const auto templates = admin->Ask(TemplateListRequest());
-  if (!templates.ok()) return templates.status();
-  const auto metadata = admin->Ask(MetadataStatusRequest());
-  if (!metadata.ok()) return metadata.status();
-  const int daemons = metadata->daemons_size();
-  output.data["metadataHosts"] = daemons;
-  output.text = absl::StrCat(
-      "Host ", config.name, config.witness ? " is the witness of cluster " : " is in cluster ",
-      config.cluster.name, ".\nMetadata runs on ", daemons, daemons == 1 ? " host" : " hosts",
-      daemons < 3 ? "; high availability needs three hosts with disks, or two and a witness.\n"
-                  : ".\n");
-  const auto& all = metadata->daemons();
-  if (config.witness && daemons >= 3 &&
-      std::ranges::count(all, config.address, &MetadataStatusAnswer::Daemon::address) == 0) {
-    output.text += "The witness is idle: those hosts already fail independently.\n";
-  }
-  if (!config.disks.empty()) {
-    SP_ASSIGN_OR_RETURN(const DiskListAnswer disks, admin->Ask(DiskListRequest()));
-    SP_ASSIGN_OR_RETURN(const HostListAnswer hosts, admin->Ask(HostListRequest()));
-    output.text += host::DescribeDefaultGroup(disks, hosts, config.id);
-  }
-  SP_RETURN_IF_ERROR(AddKeysToSave(*admin, config, output));
-  if (!layout.user) {
-    absl::StrAppend(&output.text, "To administer it:\n  export STORPOOL_CONFIG='", layout.settings,
-                    "'\n");
-  }
-  for (const TemplateInfo& info : templates->templates()) {
-    if (info.template_().name() != "default") continue;
-    const uint32_t copies = info.template_().replication();
-    output.data["replication"] = copies;
-    if (config.witness) {
-      absl::StrAppend(&output.text, "It only votes. Create and attach volumes on the other hosts; ",
-                      "they get ", copies, copies == 1 ? " copy.\n" : " copies.\n");
-      continue;
-    }
-    absl::StrAppend(&output.text, "To use a volume with ", copies,
-                    copies == 1 ? " copy" : " copies",
-                    " on this host:\n  storpoolctl volume NAME create size SIZE\n",
-                    "  storpoolctl attach volume NAME client ", config.id, "\n");
-  }
-  if (!with_token) return absl::OkStatus();
-  const auto token = admin->Ask(JoinTokenCreateRequest());
-  // Hosts inherit encryption, but would keep their key in a file.
-  const bool has_source =
-      config.disk_key.starts_with("command:") || config.disk_key.starts_with("credential:");
-  if (!token.ok()) return token.status();
-  AddMemberJoinCommands(*token, has_source ? " diskKey " + remedy::ShellWord(config.disk_key) : "",
-                        output);
-  return absl::OkStatus();
-}
-
-void DescribeRestrictedHost(const std::string& name, const embed::ClusterFile& file,
-                            bool had_secret, Output& output) {
-  output.data["restricted"] = true;
-  output.text = absl::StrCat("Host ", name, " is a restricted host of cluster ", file.name,
-                             ", with client ", file.host.client, ".\n");
-  output.text += had_secret ? "Delete any other copy of the cluster file here. Once all hosts are "
-                              "converted, rotate the secret: see 'storpoolctl help secret'.\n"
-                            : "Attach volumes to it from a full member, or with a token.\n";
 }
 
 // For a host whose client is started by other means.
@@ -223,6 +144,7 @@ class HostWork {
   const std::unique_ptr<host::HostDaemons> systemd_;
 };
 
+template <bool kRebuilds = false>
 absl::StatusOr<Output> CreateOrJoin(Session& session, const Arguments& arguments,
                                     const host::HostLayout& layout) {
   host::HostSetupOptions options;
@@ -243,6 +165,13 @@ absl::StatusOr<Output> CreateOrJoin(Session& session, const Arguments& arguments
   options.encrypts = arguments.Has("encrypt");
   options.disk_key = embed::AbsoluteKeySource(arguments.Text("diskKey"));
   options.recovery_key = arguments.Text("recoveryKey");
+  options.rebuilds = kRebuilds;
+  options.cluster_file = arguments.Text("clusterFile");
+  bool is_declined = false;
+  options.confirm = [&] {
+    is_declined = !Confirmed(session, "Only one host may begin the rebuild; the others join it.");
+    return !is_declined;
+  };
   options.dry_run = session.options.dry_run;
   if (host::UsesSystemd(layout) && arguments.Has("noRestart")) {
     return UsageError("noRestart is for hosts without systemd");
@@ -251,11 +180,15 @@ absl::StatusOr<Output> CreateOrJoin(Session& session, const Arguments& arguments
   options.on_step = std::bind_front(&HostWork::OnStep, &work);
   options.on_warning = WarningsTo(session.world);
   const bool had_secret = embed::LoadClusterFile(layout.cluster_file).ok();
-  SP_ASSIGN_OR_RETURN(const host::HostConfig config,
-                      host::SetUpHost(layout, options, work.daemons()));
+  const absl::StatusOr<host::HostConfig> done = host::SetUpHost(layout, options, work.daemons());
+  if (!done.ok()) return is_declined ? Declined() : done.status();
+  const host::HostConfig& config = *done;
   if (options.dry_run) return work.Finish(config);
+  const auto admin = host::ConnectAsHost(layout, config);
   if (config.cluster.is_restricted()) {
     DescribeRestrictedHost(config.name, config.cluster, had_secret, work.output);
+  } else if (host::AwaitsNodes(*admin).value_or(false)) {
+    SP_RETURN_IF_ERROR(DescribeRebuild(*admin, config, kRebuilds, work.output));
   } else {
     SP_RETURN_IF_ERROR(DescribeNewHost(layout, config, !options.token, work.output));
     if (!options.replaces.empty() && !config.disks.empty()) {
@@ -270,7 +203,21 @@ absl::StatusOr<Output> CreateOrJoin(Session& session, const Arguments& arguments
 
 absl::StatusOr<Output> JoinCluster(Session& session, const Arguments& arguments) {
   return arguments.Has("file") ? WithNamedError(JoinWithFile(session, arguments))
-                               : OnThisHost<CreateOrJoin>(session, arguments);
+                               : OnThisHost<CreateOrJoin<>>(session, arguments);
+}
+
+Command RebuildCommand() {
+  return {.pattern = "cluster rebuild",
+          .summary = "Bring a cluster back from its drives after all its hosts were reinstalled",
+          .parameters = RebuildParameters(),
+          .may_dry_run = true,
+          .details =
+              "Run it on one host, and the cluster join that it prints on each other one. "
+              "Metadata comes from the copy on the drives, and no drive is erased. Hosts keep "
+              "their names, and may have new addresses. It names what may be lost, and asks. "
+              "If it is interrupted, repeat it.",
+          .example = "cluster rebuild disks /dev/sdb /dev/sdc",
+          .run = OnThisHost<CreateOrJoin<true>>};
 }
 
 absl::StatusOr<Output> Renumber(Session& session, const Arguments& arguments,
@@ -419,7 +366,7 @@ std::vector<Command> SetupCommands() {
                   "command for the other hosts. Without systemd it then stays in the foreground. "
                   "--dry-run shows the plan. If it is interrupted, repeat it.",
        .example = "cluster create disks /dev/sdb /dev/sdc",
-       .run = OnThisHost<CreateOrJoin>},
+       .run = OnThisHost<CreateOrJoin<>>},
       {.pattern = "cluster join TOKEN",
        .summary = "Set up this host as a member of a cluster",
        .values = {{.word = "TOKEN",
@@ -432,6 +379,7 @@ std::vector<Command> SetupCommands() {
                   "three hosts once three have disks, or two and a witness. Any other host without "
                   "disks only uses volumes. The token decides whether the host is restricted.",
        .run = JoinCluster},
+      RebuildCommand(),
       {.pattern = "cluster run",
        .summary = "Run this host's daemons in the foreground, where there is no systemd",
        .parameters = {HostDirectoryParameter(), NoRestartParameter()},

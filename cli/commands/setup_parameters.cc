@@ -29,8 +29,8 @@ void AddJoinParameters(std::vector<Parameter>& parameters) {
                 "of its drives that you name keep their data; its other disks are forgotten."},
        {.word = "force",
         .kind = Kind::kFlag,
-        .help =
-            "With replace: even if only those other disks have some current data, which is lost."},
+        .help = "With replace: even if only those other disks have some current data, which is "
+                "lost. In a rebuild: does without the host's other drives."},
        {.word = "file",
         .value = "PATH",
         .kind = Kind::kPath,
@@ -123,6 +123,37 @@ std::vector<Parameter> SetupParameters(bool creates) {
   };
   parameters.insert(parameters.begin() + 1, creates ? ClusterNameParameter() : WitnessParameter());
   if (!creates) AddJoinParameters(parameters);
+  return parameters;
+}
+
+std::vector<Parameter> RebuildParameters() {
+  std::vector<Parameter> parameters = {
+      {.word = "disks",
+       .value = "PATH",
+       .kind = Kind::kPath,
+       .help = "All the drives that this host had. They keep their data.",
+       .required = true,
+       .repeated = true},
+      {.word = "clusterFile",
+       .value = "FILE",
+       .kind = Kind::kPath,
+       .help = "A saved copy of the cluster file; default: the cluster gets a new secret."},
+      {.word = "recoveryKey",
+       .value = "SOURCE",
+       .kind = Kind::kPath,
+       .help = "Opens encrypted drives whose key is lost; they then get a new one."},
+      {.word = "diskKey",
+       .value = "SOURCE",
+       .kind = Kind::kPath,
+       .help = "The key of encrypted drives: a file, credential:NAME or command:PROGRAM."},
+      {.word = "force",
+       .kind = Kind::kFlag,
+       .help = "Does without this host's other drives, and the writes that only they have."}};
+  for (const Parameter& one : SetupParameters(/*creates=*/true)) {
+    for (const char* word : {"address", "port", "directory", "noRestart"}) {
+      if (one.word == word) parameters.push_back(one);
+    }
+  }
   return parameters;
 }
 

@@ -12,5 +12,6 @@ Parameter NoRestartParameter();
 // Of `cluster create`, or else of `cluster join`.
 std::vector<Parameter> SetupParameters(bool creates);
 std::vector<Parameter> ContinueParameters();
+std::vector<Parameter> RebuildParameters();
 
 }  // namespace storpool::cli

@@ -142,6 +142,29 @@ absl::StatusOr<std::vector<HostDisk>> InspectHostDisks(const std::vector<embed::
   return disks;
 }
 
+remedy::Remedy ChooseOrErase(const HostDisk& disk) {
+  const bool is_foreign = disk.verdict.kind == embed::DriveVerdict::Kind::kForeign;
+  const env::DiskPlace place = embed::PlaceOf(disk.path);
+  if (disk.verdict.contents.Cut() != nullptr) {
+    return remedy::Option("choose another one, or {} to destroy that data",
+                          {"erase", disk.path, remedy::kPartOfDisk});
+  }
+  if (!is_foreign || !place.is_range()) {
+    return remedy::Option(
+        "choose another one, or {} to destroy that data",
+        {"erase", disk.path, is_foreign ? remedy::kForeignData : remedy::kClusterData});
+  }
+  const embed::DriveContents whole =
+      embed::ReadDriveContents({place.path}).value_or(embed::DriveContents());
+  const bool begins_with_ours = !whole.occupants.empty() && whole.occupants[0].offset_bytes == 0;
+  const char* holds =
+      whole.foreign.empty() || begins_with_ours ? remedy::kForeignData : remedy::kForeignDevice;
+  const std::string first = absl::StrCat(place.offset_bytes >> 20),
+                    last = absl::StrCat((place.offset_bytes + place.size_bytes - 1) >> 20);
+  return remedy::Option("choose another one, or {} to destroy that data",
+                        {"erase", disk.path, holds, place.path, first, last});
+}
+
 absl::Status FormatHostDisk(const HostDisk& disk, uint32_t id, const HostConfig& config,
                             const std::string& recovery_key, const HostLayout& layout) {
   if (disk.create_bytes != 0) {

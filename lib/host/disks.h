@@ -14,6 +14,7 @@
 #include "lib/embed/disks/drive_intake.h"
 #include "lib/embed/disks/drive_verdict.h"
 #include "lib/host/layout.h"
+#include "lib/remedy/remedy.h"
 
 namespace storpool::host {
 
@@ -32,6 +33,9 @@ using embed::ResolvedDiskPath;
 absl::StatusOr<std::vector<HostDisk>> InspectHostDisks(const std::vector<embed::HostDrive>& given,
                                                        const embed::ClusterUuid& cluster,
                                                        const HostLayout& layout);
+
+// For a disk that is refused because it holds data.
+remedy::Remedy ChooseOrErase(const HostDisk& disk);
 
 // Does nothing to a disk that has this id already, except to set its keys and a file's owner.
 absl::Status FormatHostDisk(const HostDisk& disk, uint32_t id, const HostConfig& config,

@@ -17,11 +17,13 @@
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/env/tls/identity.h"
 #include "lib/host/disk_keys.h"
+#include "lib/host/drive_copy.h"
 #include "lib/host/growth.h"
 #include "lib/host/issuer.h"
 #include "lib/host/leave.h"
 #include "lib/host/lost_host.h"
 #include "lib/host/network.h"
+#include "lib/host/rebuild.h"
 #include "lib/metadata/state/cluster/enrollment.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/model/cluster_level.h"
@@ -64,9 +66,8 @@ class Planner {
       return absl::InvalidArgumentError(
           "a witness has no disks; omit 'disks', or omit 'witness' to store data");
     }
-    if (options_.force && options_.replaces.empty()) {
-      return absl::InvalidArgumentError("'force' is only for a join with 'replace'; omit it");
-    }
+    if (options_.disks.empty() || !(options_.token || options_.rebuilds))
+      SP_RETURN_IF_ERROR(CheckForceHasUse());
     if (!options_.replaces.empty() && !options_.token) {
       return absl::InvalidArgumentError("a new cluster has no host to replace; omit 'replace'");
     }
@@ -88,6 +89,11 @@ class Planner {
 
  private:
   bool runs_metadata() const { return options_.witness || !options_.disks.empty(); }
+
+  absl::Status CheckForceHasUse() const {
+    if (!options_.force || !options_.replaces.empty()) return absl::OkStatus();
+    return absl::InvalidArgumentError("'force' is only for a join with 'replace'; omit it");
+  }
 
   absl::Status InAnotherCluster(const std::string& evidence) const {
     return absl::AlreadyExistsError(absl::StrCat("this host is already in a cluster (", evidence,
@@ -163,7 +169,12 @@ class Planner {
       return !given.empty() && !set.empty() && given != set;
     };
     const std::string ip = env::HostOf(config_.address);
-    const bool has_created = config_.id == 1;
+    if (options_.rebuilds && !PathExists(RebuildMark(layout_))) {
+      return remedy::Advise(
+          absl::AlreadyExistsError("this host is still set up for cluster " + config_.cluster.name),
+          "if metadata has lost its quorum, run '{command}'", {"storpoolctl cluster continue"});
+    }
+    const bool has_created = options_.rebuilds || config_.id == 1;
     if (differs(options_.address, ip) && !differs(options_.name, config_.name) &&
         (token_ ? IsTokenFor(*token_, config_.cluster) : has_created)) {
       return absl::AlreadyExistsError(
@@ -238,7 +249,9 @@ class Planner {
       SP_RETURN_IF_ERROR(
           env::CheckSpaceForEtcd(PathExists(layout_.state) ? layout_.metadata() : layout_.state));
     }
-    SP_RETURN_IF_ERROR(token_ ? FindCluster(*token_) : DrawCluster());
+    SP_RETURN_IF_ERROR(token_              ? FindCluster(*token_)
+                       : options_.rebuilds ? ReadFormerCluster(layout_, options_, plan_)
+                                           : DrawCluster());
     SP_RETURN_IF_ERROR(ChooseAddresses(settings->values));
     auto disks = InspectHostDisks(options_.disks, config_.cluster.uuid, layout_);
     if (!disks.ok()) return disks.status();
@@ -256,7 +269,9 @@ class Planner {
     }
     const auto listeners = OccupyPorts(listen_at_);
     if (!listeners.ok()) return listeners.status();
-    SP_RETURN_IF_ERROR(token_ ? AskCluster() : NumberFirstHost());
+    SP_RETURN_IF_ERROR(token_              ? AskCluster()
+                       : options_.rebuilds ? PlanRebuild(options_, plan_)
+                                           : NumberFirstHost());
     WarnOfUnencryptedDisks();
     return FormatHostConfig(layout_, config_, plan_.front_ends).status();
   }
@@ -266,7 +281,8 @@ class Planner {
     if (token_) {
       SP_ASSIGN_OR_RETURN(security, ConnectAsHost(layout_, config_)->Ask(SecurityStatusRequest()));
     }
-    inherited_ = security.disks();
+    inherited_ =
+        plan_.copy ? plan_.copy->records.cluster.security().order().disks() : security.disks();
     return PlanDiskKeys(layout_, options_, inherited_, settings["STORPOOL_NODE_DISK_KEY"], plan_);
   }
 
@@ -380,7 +396,7 @@ class Planner {
     config_.metadata = {config_.address};
     const absl::StatusOr<Host> host = metadata::PlanEnrollment(metadata::Records(), plan_.enroll);
     if (!host.ok()) return host.status();
-    return TakeEnrollment(host->enrollment(), options_.erase, plan_);
+    return WithRebuildAdvice(TakeEnrollment(host->enrollment(), options_.erase, plan_), plan_);
   }
 
   absl::Status AskCluster() {
@@ -396,6 +412,9 @@ class Planner {
     }
     if (oldest) SP_RETURN_IF_ERROR(env::CheckEtcdCanJoin(*oldest));
     SP_ASSIGN_OR_RETURN(const HostListAnswer hosts, admin->Ask(HostListRequest()));
+    SP_RETURN_IF_ERROR(PlanReturn(*admin, hosts, *metadata, options_, plan_));
+    if (plan_.keeps_place) return CheckReachesCluster(*admin, needs_etcd);
+    SP_RETURN_IF_ERROR(CheckForceHasUse());
     SP_ASSIGN_OR_RETURN(const HostInfo lost,
                         PlanReplacement(*admin, hosts, options_, plan_.enroll));
     SP_ASSIGN_OR_RETURN(const std::string former_address,
@@ -437,29 +456,6 @@ class Planner {
   std::vector<std::string> listen_at_;
   std::vector<uint32_t> cluster_ports_;  // that other hosts connect to
 };
-
-remedy::Remedy ChooseOrErase(const HostDisk& disk) {
-  const bool is_foreign = disk.verdict.kind == embed::DriveVerdict::Kind::kForeign;
-  const env::DiskPlace place = embed::PlaceOf(disk.path);
-  if (disk.verdict.contents.Cut() != nullptr) {
-    return remedy::Option("choose another one, or {} to destroy that data",
-                          {"erase", disk.path, remedy::kPartOfDisk});
-  }
-  if (!is_foreign || !place.is_range()) {
-    return remedy::Option(
-        "choose another one, or {} to destroy that data",
-        {"erase", disk.path, is_foreign ? remedy::kForeignData : remedy::kClusterData});
-  }
-  const embed::DriveContents whole =
-      embed::ReadDriveContents({place.path}).value_or(embed::DriveContents());
-  const bool begins_with_ours = !whole.occupants.empty() && whole.occupants[0].offset_bytes == 0;
-  const char* holds =
-      whole.foreign.empty() || begins_with_ours ? remedy::kForeignData : remedy::kForeignDevice;
-  const std::string first = absl::StrCat(place.offset_bytes >> 20),
-                    last = absl::StrCat((place.offset_bytes + place.size_bytes - 1) >> 20);
-  return remedy::Option("choose another one, or {} to destroy that data",
-                        {"erase", disk.path, holds, place.path, first, last});
-}
 
 }  // namespace
 

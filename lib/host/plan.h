@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -15,6 +16,8 @@
 #include "lib/server/metadata_store/metadata_log_file.h"
 
 namespace storpool::host {
+
+struct DriveCopy;
 
 struct HostPlan {
   HostConfig config;
@@ -33,6 +36,8 @@ struct HostPlan {
   DiskProtection protection;           // of a new cluster
   std::optional<Admission> admission;  // of a restricted host that gets a new file
   std::vector<std::string> warnings;   // where the host falls short of the cluster's protection
+  std::shared_ptr<DriveCopy> copy;     // of metadata, for a rebuild
+  bool keeps_place = false;  // restored metadata has its ids and groups, so it does not enroll
 };
 
 absl::StatusOr<HostPlan> PlanHost(const HostLayout& layout, const HostSetupOptions& options);

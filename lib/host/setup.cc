@@ -16,7 +16,9 @@
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/host/activation.h"
 #include "lib/host/disk_keys.h"
+#include "lib/host/drive_copy.h"
 #include "lib/host/plan.h"
+#include "lib/host/rebuild.h"
 #include "lib/remedy/refusal.h"
 #include "lib/server/membership/metadata_sharing.h"
 #include "lib/server/metadata_store/metadata_store.h"
@@ -62,6 +64,9 @@ class Setup {
     SP_RETURN_IF_ERROR(CheckDiskKeys(layout_, plan_, daemons_));
     for (const std::string& warning : plan_.warnings) {
       if (options_.on_warning) options_.on_warning(warning);
+    }
+    if (plan_.copy && !options_.dry_run && options_.confirm && !options_.confirm()) {
+      return absl::CancelledError("nothing was changed");
     }
     absl::Status status = plan_.is_member ? Rekey() : Install();
     if (status.ok()) status = Activate();
@@ -128,11 +133,14 @@ class Setup {
         return ConnectAsHost(layout_, config)->Ask(request).status();
       }));
     }
-    SP_RETURN_IF_ERROR(Step(absl::StrCat(options_.token ? "Join" : "Create", " cluster ",
-                                         config.cluster.name, " as host ", who),
+    SP_RETURN_IF_ERROR(Step(absl::StrCat(options_.token ? "Join"
+                                         : plan_.copy   ? "Rebuild"
+                                                        : "Create",
+                                         " cluster ", config.cluster.name, " as host ", who),
                             [this] {
                               SP_RETURN_IF_ERROR(MakeDirectories());
                               if (plan_.admission) return Admit(*plan_.admission);
+                              if (plan_.copy) return StageRebuiltMetadata();
                               return options_.token ? Enroll() : StageMetadata();
                             }));
     if (config.disk_key == layout_.disk_key()) {
@@ -169,10 +177,11 @@ class Setup {
   // With the cluster file in place, a repeated join no longer depends on the token's expiry.
   absl::Status Enroll() {
     SP_RETURN_IF_ERROR(WriteClusterFile());
-    if (plan_.moves) {
+    if (plan_.moves || plan_.keeps_place) {
       SP_RETURN_IF_ERROR(
           Activation(layout_, plan_.config, daemons_).SetAddress(plan_.config.address));
     }
+    if (plan_.keeps_place) return absl::OkStatus();
     const auto answer = ConnectAsHost(layout_, plan_.config)->Ask(plan_.enroll);
     if (!answer.ok()) return answer.status();
     return TakeEnrollment(answer->enrollment(), options_.erase, plan_);
@@ -204,6 +213,15 @@ class Setup {
     return layout_.Give(staging);
   }
 
+  absl::Status StageRebuiltMetadata() {
+    std::error_code ignored;  // No daemon has used it. What remains makes the next call fail.
+    std::filesystem::remove_all(layout_.staging(), ignored);
+    SP_RETURN_IF_ERROR(
+        RestoreDriveCopy(plan_.copy->disks, plan_.config.cluster, layout_.staging()));
+    SP_RETURN_IF_ERROR(layout_.Give(layout_.staging()));
+    return env::WriteFileDurably(RebuildMark(layout_), "");
+  }
+
   absl::Status WriteClusterFile() {
     SP_RETURN_IF_ERROR(env::WriteFileDurably(layout_.cluster_file,
                                              embed::FormatClusterFile(plan_.config.cluster)));
@@ -215,31 +233,36 @@ class Setup {
     const absl::StatusOr<std::string> text =
         FormatHostConfig(layout_, plan_.config, plan_.front_ends);
     if (!text.ok()) return text.status();
+    // Its disks are in their groups, which a repeated call must know too.
+    if (plan_.keeps_place) SP_RETURN_IF_ERROR(env::WriteFileDurably(layout_.activated(), ""));
     return env::WriteFileDurably(layout_.own_settings, *text,
                                  {.access = env::FileOptions::Access::kEveryone});
   }
 
   absl::Status Activate() {
     const HostConfig& config = plan_.config;
-    const bool is_new = !plan_.is_member || !PathExists(layout_.activated());
+    const bool is_new = plan_.is_member ? !PathExists(layout_.activated()) : !plan_.keeps_place;
     Activation activation(layout_, config, daemons_);
     const std::string daemons = !config.disks.empty()
                                     ? absl::StrCat("the metadata daemon, node ", config.id, " and ")
                                 : config.witness ? "the metadata daemon and "
                                                  : "";
     SP_RETURN_IF_ERROR(Step(absl::StrCat("Start ", daemons, "client ", config.id), [&] {
-      if (is_new && !options_.token && PathExists(layout_.staging())) {
+      const bool stages = (is_new && !options_.token) || options_.rebuilds;
+      if (stages && PathExists(layout_.staging())) {
         SP_RETURN_IF_ERROR(env::RenameDurably(layout_.staging(), layout_.metadata()));
       }
       SP_RETURN_IF_ERROR(daemons_.Start(config));
-      return activation.AwaitDaemons();
+      SP_RETURN_IF_ERROR(activation.AwaitDaemons());
+      return options_.rebuilds ? activation.SetAddress(config.address) : absl::OkStatus();
     }));
     if (config.cluster.is_restricted()) return absl::OkStatus();
-    if (plan_.is_member && !options_.rack.empty()) {
+    const bool has_record = plan_.is_member || plan_.keeps_place;
+    if (has_record && !options_.rack.empty()) {
       SP_RETURN_IF_ERROR(Step("Set the rack to " + options_.rack,
                               [&] { return activation.SetRack(options_.rack); }));
     }
-    if (plan_.is_member && !options_.site.empty()) {
+    if (has_record && !options_.site.empty()) {
       SP_RETURN_IF_ERROR(Step("Set the site to " + options_.site,
                               [&] { return activation.SetSite(options_.site); }));
     }

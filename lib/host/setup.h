@@ -52,6 +52,12 @@ struct HostSetupOptions {
   // replaced anyway if this one has its name or its address.
   std::string replaces = "";
   bool force = false;
+  // Without a token: the cluster is not new, but that of the drives (rebuild.h). For this, and for
+  // the joins that follow, `force` does without the host's other drives.
+  bool rebuilds = false;
+  std::string cluster_file = "";  // a copy of the former one; empty: there is a new secret
+  // Asked after the warnings of a rebuild, and before its steps. False ends it with kCancelled.
+  std::function<bool()> confirm = nullptr;
 };
 
 absl::StatusOr<HostConfig> SetUpHost(const HostLayout& layout, const HostSetupOptions& options,

@@ -1,0 +1,101 @@
+"""All hosts are reinstalled, and the manual's commands bring the cluster back from its drives."""
+import json
+import os
+import shutil
+import subprocess
+import tempfile
+import time
+import unittest
+
+from tests.docs import manual
+from tests.integration.fixture import PROGRAMS
+from tools.cluster import CommandFailed
+from tools.local_hosts import Adopted, LocalHost, free_ports
+
+PATHS = {name: os.path.abspath(path) for name, path in PROGRAMS.items()}
+PROCEDURE = ("docs/operations/disaster-recovery.md", "Rebuild a cluster from its drives")
+
+
+class RebuildClusterTest(unittest.TestCase):
+    def setUp(self):
+        self.folder = self.enterContext(
+            tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")))
+        self.port = free_ports()
+
+    def host(self, number):
+        host = LocalHost(self.folder, PATHS, number, self.port)
+        self.addCleanup(host.kill)
+        return host
+
+    def ctl(self, host, *words):
+        config = {"STORPOOL_CONFIG": host.directory + "/storpool.conf"}
+        done = subprocess.run([host.ctl, "-j", *words], text=True, stdout=subprocess.PIPE,
+                              env={**host.environment, **config}, check=False)
+        return json.loads(done.stdout).get("data")
+
+    def wait_healthy(self, host):
+        end = time.monotonic() + 120
+        while not (status := self.ctl(host, "status") or {}).get("healthy"):
+            self.assertLess(time.monotonic(), end, status)
+            time.sleep(0.25)
+
+    def io(self, host, command):
+        subprocess.run(["qemu-io", "-f", "raw", "-c", command,
+                        f"nbd://{host.ip}:{self.port + 3}/v"], check=True, timeout=120)
+
+    def switch_off(self, host):
+        """Its daemons hold the drives until they have ended."""
+        daemons = host.daemons()
+        host.kill()
+        for pid in daemons.values():
+            Adopted(pid).wait()
+
+    def with_drives(self, line, owner):
+        """The words after `storpoolctl cluster`."""
+        return line.replace("/dev/", f"{self.folder}/{owner.name}-").split()[2:]
+
+    def test_one_command_on_each_host(self):
+        rebuild, join = manual.blocks(*PROCEDURE)[0].splitlines()
+        create = rebuild.replace("rebuild", "create")
+        one, two = self.host(1), self.host(2)
+        token = one.start(*self.with_drives(create, one), "size", "256M", *one.words)["token"]
+        two.start(*self.with_drives(join.replace("TOKEN", token), two), "size", "256M", *two.words)
+        self.ctl(one, "volume", "v", "create", "size", "32M")
+        self.ctl(one, "attach", "volume", "v", "client", "1")
+        self.wait_healthy(one)
+        self.io(one, "write -q -P 7 0 4M")
+
+        # Both get new addresses, and neither is told its name.
+        new_two, new_one = self.host(3), self.host(4)
+        first = [*self.with_drives(rebuild, two), *new_two.words[2:]]
+        self.switch_off(two)
+        with self.assertRaisesRegex(CommandFailed, "storpoolctl cluster rebuild"):
+            new_two.start(*self.with_drives(create, two), *new_two.words)
+        with self.assertRaisesRegex(CommandFailed, "host host1 of this cluster answers"):
+            new_two.start(*first)
+        self.assertFalse(os.path.exists(new_two.directory))
+
+        # Only the host that comes second has this.
+        self.ctl(one, "volume", "late", "create", "size", "32M")
+        self.io(one, "write -q -P 8 0 1M")
+        time.sleep(2)  # for the copy of metadata on its disks
+        self.switch_off(one)
+        for host in one, two:
+            shutil.rmtree(host.directory)
+
+        new_two.start(*first)
+        self.assertIn("new secret", new_two.said())
+        self.switch_off(new_two)
+        begun = new_two.start(*first)
+        self.assertEqual((begun["host"], begun["awaitedHosts"]), ("host2", ["host1"]))
+        joined = new_one.start(*self.with_drives(join.replace("TOKEN", begun["token"]), one),
+                               *new_one.words[2:])
+        self.assertEqual((joined["host"], joined["id"]), ("host1", 1))
+        self.wait_healthy(new_one)
+        self.assertIn("late", str(self.ctl(new_one, "volume", "list")))
+        self.io(new_one, "read -q -P 8 0 1M")
+        self.io(new_one, "read -q -P 7 1M 3M")
+
+
+if __name__ == "__main__":
+    unittest.main()
