@@ -11,6 +11,9 @@ absl::StatusOr<std::shared_ptr<const ReportOrders::Question>> ReportOrders::Ask(
   if (!peer->hello.takes_report_orders()) {
     return absl::UnimplementedError("its release cannot send its log and settings");
   }
+  if (context_.state.cluster_level() < kReportLevel) {
+    return absl::UnimplementedError("it sends its log and settings only from feature level 6");
+  }
   std::erase_if(open_, [](const auto& one) { return one.second.expired(); });
   if (open_.size() >= kOpenMax)
     return BusyForNow("too many reports are being collected; try again");

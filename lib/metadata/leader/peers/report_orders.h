@@ -19,6 +19,7 @@ class ReportOrders {
  public:
   static constexpr size_t kBytesMax = size_t{512} << 10;
   static constexpr size_t kOpenMax = 32;
+  static constexpr uint32_t kReportLevel = 6;
 
   struct Question {
     PeerKind kind = PeerKind::kUnknown;
