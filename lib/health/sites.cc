@@ -1,5 +1,6 @@
 #include "lib/health/sites.h"
 
+#include <algorithm>
 #include <map>
 #include <string>
 #include <utility>
@@ -19,9 +20,14 @@ void AddSites(const HostsView& view, const Hosts& hosts, Capacity& capacity) {
     if (site.empty()) continue;
     SiteInfo& info = infos[site];
     // A metadata daemon counts as running for a while after it is lost.
+    const auto is_heard = [&view](uint32_t client) {
+      const metadata::PeerFacts facts = view.leader.live().client(client);
+      return facts.up && view.now - facts.last_heard < Duration::Millis(kEjectionMs);
+    };
     const bool is_down = host.nodes().empty()
                              ? host.status() == HostInfo::DOWN
-                             : !view.leader.live().node(host.nodes(0)).up && host.disks_up() == 0;
+                             : !view.leader.live().node(host.nodes(0)).up && host.disks_up() == 0 &&
+                                   std::ranges::none_of(host.clients(), is_heard);
     const SiteInfo::Status own = is_down                         ? SiteInfo::DOWN
                                  : host.status() == HostInfo::UP ? SiteInfo::UP
                                                                  : SiteInfo::DEGRADED;
