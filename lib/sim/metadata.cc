@@ -12,9 +12,9 @@
 #include "lib/env/memory/memory_log.h"
 #include "lib/metadata/shared_log/shared_log.h"
 #include "lib/metadata/state/core/keys.h"
-#include "lib/metadata/state/restore/backup.h"
 #include "lib/server/metadata_daemon/daemon.h"
 #include "lib/sim/at_leader.h"
+#include "lib/sim/metadata_backup.h"
 #include "lib/sim/metadata_group.h"
 #include "storpool/v1/metadata_log.pb.h"
 
@@ -30,19 +30,6 @@ uint64_t TermOf(const StoreService& store) {
   const auto it = store.content().find(std::string(kPrefix) + "term");
   SP_CHECK(it != store.content().end() && term.ParseFromString(it->second));
   return term.number();
-}
-
-std::string BackupOf(const env::KeyValueStore& store) {
-  std::string backup;
-  SP_CHECK(metadata::Backup(store, [&backup](std::string_view piece) { backup += piece; }).ok());
-  return backup;
-}
-
-env::MemoryKeyValueStore RestoredFrom(const std::string& backup, bool backup_only = false) {
-  env::MemoryKeyValueStore state;
-  const auto from = backup_only ? metadata::ContinueFrom::kBackup : metadata::ContinueFrom::kNewest;
-  SP_CHECK(metadata::Restore(backup, state, from).ok());
-  return state;
 }
 
 }  // namespace
@@ -62,6 +49,7 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
   bool leads() const { return running() && life_->daemon->leader() != nullptr; }
   server::Daemon& daemon() const { return *life_->daemon; }
   dashboard::Dashboard& dashboard() const { return *life_->dashboard; }
+  MetadataStatusAnswer Status() const { return life_->group->Status(); }
   uint64_t term() const { return term_; }
   bool is_clone() const { return name_ != host_; }
   const absl::Status& clone_status() const { return clone_status_; }
@@ -318,9 +306,7 @@ void SimMetadata::Start() {
 }
 
 void SimMetadata::StartOne(const std::string& host) {
-  for (const auto& daemon : daemons_) {
-    if (daemon->host() == host && !daemon->running()) daemon->Start();
-  }
+  if (Daemon* daemon = Find(host); daemon != nullptr && !daemon->running()) daemon->Start();
 }
 
 void SimMetadata::Join(const std::string& host) {
@@ -342,8 +328,25 @@ void SimMetadata::Tick() {
   }
 }
 
-bool SimMetadata::has_daemon(const std::string& host) const {
-  return std::ranges::count(daemons_, host, &Daemon::host) > 0;
+void SimMetadata::ContinueAlone(const std::string& host) {
+  Daemon& own = *Find(host);
+  CrashAll(/*power_lost=*/false);
+  other_lives_ += TermOf(*store_);
+  own.BeginAnew(RestoredFrom(BackupOf(own.state())));
+  std::erase_if(daemons_, [&own](const auto& daemon) { return daemon.get() != &own; });
+  store_->Restore({});
+  store_->votes().set_members({host});
+  own.Start();
+}
+
+std::optional<MetadataStatusAnswer> SimMetadata::StatusWithoutLeader() const {
+  const auto daemon = std::ranges::find_if(daemons_, &Daemon::running);
+  return daemon == daemons_.end() ? std::nullopt : std::optional((*daemon)->Status());
+}
+
+SimMetadata::Daemon* SimMetadata::Find(const std::string& host) const {
+  const auto found = std::ranges::find(daemons_, host, &Daemon::host);
+  return found == daemons_.end() ? nullptr : found->get();
 }
 
 void SimMetadata::CutMembers(const std::string& one, const std::string& other, bool cut) {
@@ -361,9 +364,7 @@ void SimMetadata::CrashAll(bool power_lost) {
 }
 
 void SimMetadata::CrashOne(const std::string& host) {
-  for (const auto& daemon : daemons_) {
-    if (daemon->host() == host) daemon->Crash(/*power_lost=*/true);
-  }
+  if (Daemon* daemon = Find(host)) daemon->Crash(/*power_lost=*/true);
 }
 
 void SimMetadata::CutFromStore(const std::string& host, bool cut) {

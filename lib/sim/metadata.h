@@ -39,7 +39,11 @@ class SimMetadata {
   void Join(const std::string& host);
   // What each daemon does once a second. Those that were removed end.
   void Tick();
-  bool has_daemon(const std::string& host) const;
+  // The directory of this daemon is restored, and begins a log of its own. All others are gone.
+  void ContinueAlone(const std::string& host);
+  // As a daemon that runs sees the others; none if none runs.
+  std::optional<MetadataStatusAnswer> StatusWithoutLeader() const;
+  bool has_daemon(const std::string& host) const { return Find(host) != nullptr; }
   // One of them, more often than not the one that leads.
   void Crash(bool power_lost);
   void CrashAll(bool power_lost);
@@ -112,6 +116,7 @@ class SimMetadata {
 
  private:
   class Daemon;
+  Daemon* Find(const std::string& host) const;
   Daemon& Newest() const;
   Daemon* Leading() const;
   Daemon& Choose();

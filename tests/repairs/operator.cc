@@ -181,6 +181,10 @@ bool Operator::IsPossible(const remedy::Remedy& remedy) {
     return false;
   const RemedyStep& first = remedy.steps(0);
   const Machine* machine = machines_.Find(first.host());
+  const bool is_any_off =
+      std::ranges::count(machines_.all(), Machine::Power::kOff, &Machine::power) > 0;
+  if (first.action() == Do::REPAIR_HOST && first.machine().empty()) return is_any_off;
+  if (Has(first.words(), "continue") && is_any_off) return false;
   if (first.action() == Do::REPAIR_HOST && machine != nullptr && !machine->is_on()) {
     return machine->power == Machine::Power::kOff;
   }
@@ -261,8 +265,12 @@ absl::Status Operator::Follow(const remedy::Remedy& remedy, int depth) {
 absl::Status Operator::Take(const RemedyStep& step, int depth) {
   Machine* machine = machines_.Find(step.host());
   const Do::Action action = step.action();
-  if (action == Do::REPAIR_HOST && machine != nullptr)
-    machines_.SetPower(*machine, Machine::Power::kOn);
+  for (Machine& one : machines_.all()) {
+    const bool is_meant = step.machine().empty() || &one == machine;
+    if (action != Do::REPAIR_HOST || !is_meant || one.power != Machine::Power::kOff) continue;
+    machines_.SetPower(one, Machine::Power::kOn);
+    ++changes_;
+  }
   changes_ += action == Do::STOP || action == Do::START || action == Do::RESTART;
   if (action == Do::WAIT) machines_.Pass(kSteadyAfter);
   for (const std::string& daemon : step.words()) {

@@ -45,9 +45,10 @@ Plan DrawPlan(Random& random, const std::vector<Fault>& faults) {
     if ((fault == Fault::kWitness && !plan.has_witness) ||
         (fault == Fault::kSite && plan.sites == 0))
       continue;
-    plan.faults.push_back(fault);
+    if (fault != Fault::kRemoval || plan.hosts > 2) plan.faults.push_back(fault);
   }
   for (const Fault fault : plan.faults) {
+    if (fault == Fault::kRemoval) plan.hosts = std::max(plan.hosts, 4);
     if (fault == Fault::kKey) plan.machines.encrypts = true;
     if (fault == Fault::kFull) plan.machines.drive_bytes = kSmallDriveBytes;
   }
@@ -175,17 +176,12 @@ class RepairRun {
     }
   }
 
-  // Whether metadata keeps a quorum, and some host its drives.
+  // A host with disks and a metadata daemon must stay.
   bool MayLose(const std::function<bool(const Machine&)>& is_lost) {
-    int daemons = 0, left = 0, stores = 0;
-    for (const Machine& one : machines_.all()) {
-      const bool stays = one.is_on() && !is_lost(one);
-      stores += stays && !one.is_witness;
-      if (!machines_.cluster().metadata().has_daemon(one.address)) continue;
-      ++daemons;
-      left += stays;
-    }
-    return stores > 0 && left * 2 > daemons;
+    return std::ranges::any_of(machines_.all(), [&](const Machine& one) {
+      return one.is_on() && !is_lost(one) && !one.is_witness &&
+             machines_.cluster().metadata().has_daemon(one.address);
+    });
   }
 
   bool LoseHosts(const std::function<bool(const Machine&)>& is_lost) {
@@ -221,11 +217,8 @@ class RepairRun {
   }
 
   bool BeginRemoval(Machine& machine) {
-    // One that the cluster can do without.
-    if (plan_.hosts < (plan_.sites == 2 ? 4 : plan_.sites + 1) || plan_.hosts < 4 || is_removing_ ||
-        (plan_.sites == 3 && machine.site != "s1")) {
-      return false;
-    }
+    // Each of three sites needs a host.
+    if (is_removing_ || (plan_.sites == 3 && machine.site != "s1")) return false;
     operator_.Note("the removal of " + machine.name + " begins");
     for (const auto& [name, guest] : guests_) {
       Type(absl::StrCat("detach volume ", name, " client ", machine.id, " noWait")).IgnoreError();

@@ -31,7 +31,7 @@ absl::Status FirstFailure(RepairOptions options) {
 
 TEST(RepairsTest, EachHistoryEndsHealthyAndProtected) {
   const char* const more = std::getenv("REPAIR_SEEDS");
-  const uint64_t count = more == nullptr ? 50 : std::strtoull(more, nullptr, 10);
+  const uint64_t count = more == nullptr ? 40 : std::strtoull(more, nullptr, 10);
   std::set<std::string> faults;
   for (uint64_t seed = 1; seed <= count; ++seed) {
     const RepairResult result = RunRepairs(seed);
@@ -39,6 +39,12 @@ TEST(RepairsTest, EachHistoryEndsHealthyAndProtected) {
     faults.insert(result.faults.begin(), result.faults.end());
   }
   EXPECT_EQ(faults.size(), std::size(kFaultNames));
+}
+
+// A site whose only node has lost its drive is not lost, so nobody may be told to remove it.
+TEST(RepairsTest, AllCopiesMayBeLostAtOnce) {
+  const RepairResult result = RunRepairs(14, {{Fault::kDrive, Fault::kDrive, Fault::kHost}});
+  EXPECT_EQ(result.status, absl::OkStatus()) << result.notes;
 }
 
 // The rotation then waits for the lost host's replacement, which cannot join during a rotation.

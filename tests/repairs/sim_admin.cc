@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/unanswered.h"
+#include "lib/health/metadata_health.h"
 #include "lib/metadata/state/errors.h"
 
 namespace storpool::sim {
@@ -40,8 +41,15 @@ rpc::CallOutcome SimAdmin::Send(const Message& request, Message& answer, rpc::Ti
             .is_answer = true,
             .is_from_metadata = true};
   }
-  return {.code = absl::StatusCode::kUnavailable,
-          .error = metadata::ToApiError(api::NoLeader()),
+  absl::Status error = api::NoLeader();
+  if (std::optional<MetadataStatusAnswer> status = metadata.StatusWithoutLeader();
+      status && status->stands_still()) {
+    status->set_folder("metadata");
+    error = health::ExplainStall(error.code(), "metadata has no leader; ", *status);
+  }
+  return {.code = error.code(),
+          .error = metadata::ToApiError(error),
+          .is_answer = true,
           .is_from_metadata = true};
 }
 

@@ -11,6 +11,7 @@
 #include "lib/host/activation.h"
 #include "lib/host/lost_host.h"
 #include "lib/host/replacement.h"
+#include "lib/host/resumption.h"
 #include "lib/remedy/refusal.h"
 
 namespace storpool::sim {
@@ -52,6 +53,7 @@ absl::Status Terminal::Dispatch(const std::vector<std::string>& words, Machine* 
   const std::string_view pattern = parsed.command->pattern;
   const cli::Arguments& arguments = parsed.arguments;
   if (pattern == "secret rotate start FILE") return StartRotation();
+  if (pattern == "cluster continue") return ContinueWithoutQuorum();
   if (machine == nullptr) return RunShipped(*parsed.command, arguments);
   if (pattern == "cluster join TOKEN") return Join(*machine, arguments);
   if (pattern == "disk add PATH" && !arguments.Has("server")) return AddDrive(*machine, arguments);
@@ -204,6 +206,20 @@ absl::Status Terminal::ReplaceDrive(Machine& machine, const cli::Arguments& argu
   for (const std::string& group : replacement.groups()) groups[group] = {disk};
   SP_RETURN_IF_ERROR(replacement.HandOver([&] { return host::PlaceInGroups(*admin_, groups); }));
   return replacement.Finish(disk, [this, id] { return machines_.DropDrive(id), absl::OkStatus(); });
+}
+
+// On a host that runs metadata. The question about lost writes is answered with no.
+absl::Status Terminal::ContinueWithoutQuorum() {
+  SimMetadata& metadata = machines_.cluster().metadata();
+  host::ResumptionOptions options;
+  const Machine* survivor = nullptr;
+  for (const Machine& one : machines_.all()) {
+    if (!one.is_on() && machines_.Find(one.name) == &one) options.lost.push_back(one.name);
+    if (one.is_on() && !one.is_witness && metadata.has_daemon(one.address)) survivor = &one;
+  }
+  if (survivor == nullptr) return absl::FailedPreconditionError("no host has the metadata");
+  metadata.ContinueAlone(survivor->address);
+  return host::ResumeWithout(*admin_, options).status();
 }
 
 absl::Status Terminal::StartRotation() {

@@ -37,6 +37,7 @@ class Terminal {
   absl::Status AddDrive(Machine& machine, const cli::Arguments& arguments);
   absl::Status ReplaceDrive(Machine& machine, const cli::Arguments& arguments);
   absl::StatusOr<uint32_t> TakeBlankDrive(Machine& machine);
+  absl::Status ContinueWithoutQuorum();
   absl::Status StartRotation();
 
   Machines& machines_;
