@@ -5,10 +5,12 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/admin.h"
+#include "lib/health/damage.h"
 #include "lib/health/disk_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/access/projects.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/model/cluster_level.h"
 #include "lib/remedy/refusal.h"
 
@@ -154,6 +156,15 @@ void Admin::Call(const DiskForgetRequest& request, Done<ChangeAnswer> done) {
                                     "disk or another copy")),
         "if it is dead or its node is powered off for good, '{words}' gives it up, and 'recover' "
         "shows what is left",
+        {{"storpoolctl disk $0 forget force yes", request.disk()}}));
+  }
+  for (const auto& [volume, others] : health::DamageOf(leader_)) {
+    if (!is_away || request.force() || others != std::set{request.disk()}) continue;
+    return done(remedy::Advise(
+        metadata::Busy(absl::StrCat("disk ", request.disk(),
+                                    " may have the only good copy of a damaged block of ",
+                                    metadata::Called(*volume), ": bring it back")),
+        "if it is dead, '{words}' gives it up",
         {{"storpoolctl disk $0 forget force yes", request.disk()}}));
   }
   metadata::Command command;

@@ -7,6 +7,23 @@
 #include "lib/placement/locate.h"
 
 namespace storpool::health {
+namespace {
+
+// A new mirror cannot have got a block that is damaged at its source. One that it replaces has the
+// block until it has dropped the chain.
+std::set<uint32_t> DisksWithCopy(const metadata::State& state, uint32_t chain) {
+  const metadata::ChainRecord& record = *state.FindChain(chain);
+  std::set<uint32_t> disks(record.desired().begin(), record.desired().end());
+  for (const ChainMember& member : record.config().named().members()) disks.insert(member.disk());
+  for (const uint32_t disk : record.arriving()) disks.erase(disk);
+  for (const auto& [key, former] : state.formers()) {
+    if (former.chain() == chain) disks.insert(former.disk());
+  }
+  std::erase_if(disks, [&state](uint32_t disk) { return state.FindDisk(disk) == nullptr; });
+  return disks;
+}
+
+}  // namespace
 
 Damage DamageOf(const metadata::Leader& leader) {
   const metadata::State& state = leader.state();
@@ -20,10 +37,10 @@ Damage DamageOf(const metadata::Leader& leader) {
       const Table& table = *state.FindTable(state.FindLine(block.lineage())->table());
       const ChunkIndex chunk(static_cast<uint32_t>(block.offset_bytes() / kChunkBytes));
       const uint32_t index = placement::Locate(LineageId(block.lineage()), chunk, table.chains());
-      const auto& disks = state.FindChain(table.id() << 16 | index)->desired();
-      blocks
-          .try_emplace({volume, block.lineage(), block.offset_bytes()}, disks.begin(), disks.end())
-          .first->second.erase(record.disk().id());
+      const auto [entry, is_new] =
+          blocks.try_emplace({volume, block.lineage(), block.offset_bytes()});
+      if (is_new) entry->second = DisksWithCopy(state, table.id() << 16 | index);
+      entry->second.erase(record.disk().id());
     }
   }
   Damage damage;

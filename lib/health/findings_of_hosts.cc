@@ -3,7 +3,6 @@
 #include <set>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -26,6 +25,33 @@ std::string HostToRemedy(const Finding& finding) {
 
 bool IsOfCut(const Finding& node) {
   return node.kind() == "node-down" && node.remedies(0).steps(0).action() == Do::REPAIR_NETWORK;
+}
+
+void AddRemediesForLostHost(const metadata::State& state, const HostInfo& host,
+                            FindingDraft& draft) {
+  const std::string& name = host.host().name();
+  const bool is_witness = host.host().witness();
+  const Steps replace = StepsToReplaceHost(state, name);
+  if (state.cluster().restoring()) {  // No host can be replaced or removed yet.
+    if (replace.empty() || host.disks().empty()) return;
+    draft
+        .Remedy("if it was reinstalled, get a token, and join with its drives",
+                {"storpoolctl cluster token", "storpoolctl cluster join TOKEN disks PATH"})
+        .Remedy("if it is permanently lost, run this where metadata leads",
+                {{"storpoolctl cluster continue without $0", name}});
+    return;
+  }
+  if (!replace.empty()) {
+    draft.Remedy("if it is permanently lost, get a token, and join in its place on a new machine",
+                 replace);
+  }
+  if (!is_witness) {
+    draft.Remedy(replace.empty() ? "if it is permanently lost" : "or do without it",
+                 StepsToRemoveHost(state, host));
+  } else if (replace.empty()) {
+    draft.Remedy("if it is permanently lost, remove it, and join another",
+                 {{"storpoolctl host $0 remove force", name}});
+  }
 }
 
 // `node` is its "node-down", or else its first finding; `secret` its "secret-missed", or nullptr.
@@ -54,25 +80,18 @@ Finding HostDown(const Machines& machines, const HostInfo& host, const Finding& 
       .Until(node.kind() == "node-down" ? node.ends() : "it is back, replaced or removed")
       .Since(node.since_seconds());
   if (secret != nullptr) draft.Remedy(secret->remedies(0));
-  std::vector<std::string> daemons = {remedy::kMetadata, remedy::kNode, remedy::kClient};
-  if (is_witness) std::erase(daemons, remedy::kNode);
-  draft
-      .Remedy(absl::StrCat("switch it on, or fix its network, and start its daemons",
-                           OldMetadataCaution(machines.leader(), id)),
-              {Do::REPAIR_HOST, {Do::RESTART, daemons}}, subject)
-      .Remedy("if its address has changed", {"storpoolctl cluster renumber"}, subject);
-  const Steps replace = StepsToReplaceHost(state, name);
-  if (!replace.empty()) {
-    draft.Remedy("if it is permanently lost, get a token, and join in its place on a new machine",
-                 replace);
+  if (is_witness) {
+    draft.Remedy("switch it on, or fix its network, and start its daemons",
+                 {Do::REPAIR_HOST, {Do::RESTART, {remedy::kMetadata, remedy::kClient}}}, subject);
+  } else {
+    draft.Remedy(
+        absl::StrCat("switch it on, or fix its network, and start its daemons",
+                     OldMetadataCaution(machines.leader(), id)),
+        {Do::REPAIR_HOST, {Do::RESTART, {remedy::kMetadata, remedy::kNode, remedy::kClient}}},
+        subject);
   }
-  if (!is_witness) {
-    draft.Remedy(replace.empty() ? "if it is permanently lost" : "or do without it",
-                 StepsToRemoveHost(state, host));
-  } else if (replace.empty()) {
-    draft.Remedy("if it is permanently lost, remove it, and join another",
-                 {{"storpoolctl host $0 remove force", name}});
-  }
+  draft.Remedy("if its address has changed", {"storpoolctl cluster renumber"}, subject);
+  AddRemediesForLostHost(state, host, draft);
   Finding finding = made.all().front();
   finding.set_host(name);
   for (Finding::Remedy& remedy : *finding.mutable_remedies()) machines.Render(remedy);

@@ -49,8 +49,11 @@ Steps StepsToDetachAll(const metadata::State& state, uint32_t client) {
       return {{"storpoolctl detach volume NAME client $0 force yes", client}};
     }
     const Volume& volume = *state.FindVolume(id);
-    steps.push_back({"storpoolctl detach $0 $1 client $2 force yes",
-                     volume.snapshot() ? "snapshot" : "volume", metadata::NameOf(volume), client});
+    const std::string name = metadata::NameOf(volume);
+    steps.push_back(
+        volume.snapshot()
+            ? remedy::Step("storpoolctl detach snapshot $0 client $1 force yes", name, client)
+            : remedy::Step("storpoolctl detach volume $0 client $1 force yes", name, client));
   }
   return steps;
 }

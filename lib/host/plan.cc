@@ -172,7 +172,8 @@ class Planner {
     if (options_.rebuilds && !PathExists(RebuildMark(layout_))) {
       return remedy::Advise(
           absl::AlreadyExistsError("this host is still set up for cluster " + config_.cluster.name),
-          "if metadata has lost its quorum, run '{command}'", {"storpoolctl cluster continue"});
+          "if metadata has lost its quorum, continue without the lost hosts",
+          {"storpoolctl cluster continue"});
     }
     const bool has_created = options_.rebuilds || config_.id == 1;
     if (differs(options_.address, ip) && !differs(options_.name, config_.name) &&

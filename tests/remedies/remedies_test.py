@@ -16,9 +16,10 @@ from tests.lint.source_tree import SourceTree
 # Functions with a remedy that a pod cannot take: it cannot stay without one of its daemons, and the
 # chart runs no bridge.
 NOT_IN_PODS = {"AddBridge", "AddDiskOut", "AddFreedElsewhere", "AddGivenUp", "AddHalted",
-               "AddLockedDisk", "AddShareWarning", "Call(HostEnrollRequest)",
-               "Call(MetadataAddRequest)", "CheckCanShutDown", "CheckDown", "HasNoState",
-               "OfStandbys", "RemediesForDivergence", "RemediesForStall", "WhileStopped"}
+               "AddLockedDisk", "AddRemediesForLostHost", "AddShareWarning",
+               "Call(HostEnrollRequest)", "Call(MetadataAddRequest)", "CheckCanShutDown",
+               "CheckDown", "CheckMember", "HasNoState", "OfStandbys", "RemediesForDivergence",
+               "RemediesForStall", "WhileStopped"}
 # Functions with a remedy that speaks of starting or stopping, and has no such step.
 ONLY_IN_TEXT = {
     # The finding about each daemon that is down has the step.

@@ -47,7 +47,10 @@ ClusterOptions Machines::OptionsFor(uint64_t seed, Seams seams, bool verbose) {
   options.layout = Layout::kListed;
   options.load.may_lose_reads = true;  // Dead drives raise alarms.
   options.seams = std::move(seams);
-  options.seams.judge_metadata = server::AddFaultTolerance;
+  options.seams.judge_metadata = [](MetadataStatusAnswer& status) {
+    status.set_folder("metadata");
+    server::AddFaultTolerance(status);
+  };
   options.seams.join_support = this;
   options.verbose = verbose;
   return options;

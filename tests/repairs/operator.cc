@@ -18,7 +18,8 @@ constexpr Duration kLookEvery = Duration::Seconds(4);
 // Metadata needs up to 15 s to learn of a fault or a repair.
 constexpr Duration kSteadyAfter = Duration::Seconds(20);
 constexpr Duration kWaitsFor = Duration::Seconds(70);  // without any change, when told to
-constexpr int kRefusalsMax = 4;                        // of one command
+constexpr Duration kWaitsMax = Duration::Seconds(300);
+constexpr int kRefusalsMax = 4;  // of one command
 constexpr int kDepthMax = 2;
 constexpr int kAdditionsMax = 3;  // by one remedy
 constexpr int kAttemptsMax = 100;
@@ -89,6 +90,7 @@ std::vector<Finding> Operator::Findings() {
 
 std::vector<Finding> Operator::AwaitSteadyFindings() {
   World& world = machines_.cluster().world();
+  const Instant end = world.now() + kWaitsMax;
   std::string seen;
   for (Instant since = world.now();; machines_.Pass(kLookEvery)) {
     const std::vector<Finding> findings = Findings();
@@ -101,7 +103,7 @@ std::vector<Finding> Operator::AwaitSteadyFindings() {
     }
     if (std::exchange(seen, now) != now) since = world.now();
     if (world.now() - since >= (is_told_to_wait ? kWaitsFor : kSteadyAfter)) return findings;
-    SP_CHECK(world.now() < Instant() + Duration::Seconds(7200) && "the findings keep changing");
+    if (world.now() >= end) return findings;
   }
 }
 

@@ -221,7 +221,8 @@ class RepairRun {
     if (is_removing_ || (plan_.sites == 3 && machine.site != "s1")) return false;
     operator_.Note("the removal of " + machine.name + " begins");
     for (const auto& [name, guest] : guests_) {
-      Type(absl::StrCat("detach volume ", name, " client ", machine.id, " noWait")).IgnoreError();
+      Type(absl::StrCat("detach volume ", name, " client ", machine.id, " force yes"))
+          .IgnoreError();
     }
     machines_.Pass(Duration::Seconds(2));
     return is_removing_ = Type("host " + machine.name + " remove noWait").ok();

@@ -44,7 +44,6 @@ rpc::CallOutcome SimAdmin::Send(const Message& request, Message& answer, rpc::Ti
   absl::Status error = api::NoLeader();
   if (std::optional<MetadataStatusAnswer> status = metadata.StatusWithoutLeader();
       status && status->stands_still()) {
-    status->set_folder("metadata");
     error = health::ExplainStall(error.code(), "metadata has no leader; ", *status);
   }
   return {.code = error.code(),

@@ -163,6 +163,8 @@ TEST_F(LossesTest, NodesThatDoNotReachAFollowerEndFailover) {
 TEST_F(LossesTest, TheLastGoodCopyOfADamagedBlockCounts) {
   LayOut("---");
   const uint64_t lineage = cluster.leader().state().FindVolume("v")->lineage();
+  cluster.node(3).Kill(/*refused=*/true);
+  cluster.Run(Duration::Seconds(5));
   for (const int node : {1, 2}) {
     EXPECT_TRUE(WhatIf("hosts: 'c'")->survives());
     ToMetadata message;
@@ -175,9 +177,13 @@ TEST_F(LossesTest, TheLastGoodCopyOfADamagedBlockCounts) {
   }
   EXPECT_EQ(WhatIf("hosts: 'c'")->lose_data(), 1u);
   EXPECT_THAT(WhatIf("hosts: 'c'")->causes(), ElementsAre(HasSubstr("damaged")));
-  EXPECT_TRUE(WhatIf("hosts: 'a'")->survives());
-  EXPECT_FALSE(Status().survival().any_disk());
-  EXPECT_EQ(Status().survival().except_size(), 1);
+  EXPECT_EQ(WhatIf("hosts: 'a'")->lose_data(), 0u);
+  EXPECT_THAT(Status().survival().except(), testing::Contains("host c"));
+  const uint32_t last = WhatIf("disks: 301")->lose_data() > 0 ? 301 : 302;
+  DiskForgetRequest forget;
+  forget.set_disk(last);
+  EXPECT_THAT(std::string(Call<ChangeAnswer>(forget).status().message()),
+              HasSubstr("only good copy"));
 }
 
 TEST_F(LossesTest, AnExternalEtcdMemberMayRunOnAnyHost) {
