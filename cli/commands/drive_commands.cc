@@ -281,11 +281,12 @@ std::vector<Command> DriveCommands() {
   const Parameter id = DiskIdParameter();
   const Parameter path = NewDriveParameter();
   std::vector<Parameter> to_add = BlankDriveParameters(), to_replace = to_add;
-  to_add.push_back({.word = "server",
-                    .value = "ID",
-                    .kind = Kind::kNumber,
-                    .help = "For a disk formatted by disk init: its node; see service list.",
-                    .max = kNodeIdMax});
+  to_add.insert(to_add.begin(),
+                {.word = "server",
+                 .value = "ID",
+                 .kind = Kind::kNumber,
+                 .help = "For a disk formatted by disk init: its node; see service list.",
+                 .max = kNodeIdMax});
   to_replace.push_back(
       {.word = "force",
        .value = "yes",

@@ -158,14 +158,10 @@ void Admin::Call(const DiskForgetRequest& request, Done<ChangeAnswer> done) {
         "shows what is left",
         {{"storpoolctl disk $0 forget force yes", request.disk()}}));
   }
-  for (const auto& [volume, others] : health::DamageOf(leader_)) {
-    if (!is_away || request.force() || others != std::set{request.disk()}) continue;
-    return done(remedy::Advise(
-        metadata::Busy(absl::StrCat("disk ", request.disk(),
-                                    " may have the only good copy of a damaged block of ",
-                                    metadata::Called(*volume), ": bring it back")),
-        "if it is dead, '{words}' gives it up",
-        {{"storpoolctl disk $0 forget force yes", request.disk()}}));
+  if (const absl::Status needed = health::CheckIsNotLastGoodCopy(request.disk(), leader_);
+      !needed.ok() && !request.force()) {
+    return done(remedy::Advise(needed, "if it is dead, '{words}' gives it up",
+                               {{"storpoolctl disk $0 forget force yes", request.disk()}}));
   }
   metadata::Command command;
   command.mutable_forget_disk()->set_disk(request.disk());

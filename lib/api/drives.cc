@@ -3,9 +3,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/admin.h"
+#include "lib/health/damage.h"
 #include "lib/health/disk_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::api {
 namespace {
@@ -117,6 +119,10 @@ void Admin::Call(const DiskRemoveRequest& request, Done<ChangeAnswer> done) {
     return done(metadata::Busy(absl::StrCat(
         "disk ", id, " has the only copy of ", chains, " chains, or their other copies are down; ",
         way, "; after 'disk ", id, " remove force yes' their I/O blocks")));
+  }
+  if (const absl::Status needed = health::CheckIsNotLastGoodCopy(id, leader_);
+      !needed.ok() && !request.force()) {
+    return done(remedy::Advise(needed, remedy::Option("if it is dead, {}", {"force", "yes"})));
   }
   const DiskDevice* device = live().device(id);
   order.set_last_path((device != nullptr ? *device : disk->device()).path());

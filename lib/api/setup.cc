@@ -11,6 +11,7 @@
 #include "lib/api/join_support.h"
 #include "lib/api/join_token.h"
 #include "lib/base/check.h"
+#include "lib/health/damage.h"
 #include "lib/health/disk_health.h"
 #include "lib/health/findings.h"
 #include "lib/health/metadata_health.h"
@@ -58,8 +59,9 @@ bool WillRetireOne(const metadata::Leader& leader, MetadataStatusAnswer status) 
 }
 
 // `planned` is the record of the host that takes its place.
-absl::Status CheckIsLost(const metadata::State& state, const HostInfo& lost, const Host& planned,
+absl::Status CheckIsLost(const metadata::Leader& leader, const HostInfo& lost, const Host& planned,
                          bool force) {
+  const metadata::State& state = leader.state();
   const std::string& name = lost.host().name();
   const auto is_up = [&state](uint32_t node) { return state.FindNode(node)->up(); };
   if (lost.status() != HostInfo::DOWN || std::ranges::any_of(lost.nodes(), is_up)) {
@@ -73,7 +75,9 @@ absl::Status CheckIsLost(const metadata::State& state, const HostInfo& lost, con
                                 planned.enrollment().disks().end());
   std::vector<uint32_t> needed;
   for (const uint32_t disk : lost.disks()) {
-    if (!kept.contains(disk) && health::MayBeNeeded(disk, state, kept)) needed.push_back(disk);
+    const bool is_needed = health::MayBeNeeded(disk, state, kept) ||
+                           !health::CheckIsNotLastGoodCopy(disk, leader).ok();
+    if (is_needed && !kept.contains(disk)) needed.push_back(disk);
   }
   if (needed.empty() || force) return absl::OkStatus();
   const absl::Status refusal = remedy::Advise(
@@ -150,7 +154,7 @@ void Admin::Call(const HostEnrollRequest& request, Done<HostEnrollAnswer> done) 
   if (metadata::ReplacedHost(state().records(), request) != nullptr) {
     const absl::StatusOr<HostInfo> lost = InfoOfHost(request.replaces());
     const absl::Status checked =
-        lost.ok() ? CheckIsLost(state(), *lost, *planned, request.force()) : lost.status();
+        lost.ok() ? CheckIsLost(leader_, *lost, *planned, request.force()) : lost.status();
     if (!checked.ok()) return done(checked);
   }
   if (request.ports_size() > (request.dry_run() && self_.join_support ? kProbedPortsMax : 0)) {

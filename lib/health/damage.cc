@@ -3,7 +3,10 @@
 #include <map>
 #include <tuple>
 
+#include "absl/strings/str_cat.h"
 #include "lib/health/disk_health.h"
+#include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/placement/locate.h"
 
 namespace storpool::health {
@@ -48,6 +51,18 @@ Damage DamageOf(const metadata::Leader& leader) {
     if (!others.empty()) damage.emplace(std::get<0>(block), others);
   }
   return damage;
+}
+
+absl::Status CheckIsNotLastGoodCopy(uint32_t disk, const metadata::Leader& leader) {
+  const metadata::DiskRecord* record = leader.state().FindDisk(disk);
+  if (record == nullptr || record->disk().state() == Disk::UP) return absl::OkStatus();
+  for (const auto& [volume, others] : DamageOf(leader)) {
+    if (others != std::set{disk}) continue;
+    return metadata::Busy(absl::StrCat("disk ", disk,
+                                       " may have the only good copy of a damaged block of ",
+                                       metadata::Called(*volume), ": bring it back"));
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace storpool::health

@@ -13,5 +13,7 @@ namespace storpool::health {
 using Damage = std::set<std::pair<const Volume*, std::set<uint32_t>>>;
 
 Damage DamageOf(const metadata::Leader& leader);
+// Before a disk that is out is given up.
+absl::Status CheckIsNotLastGoodCopy(uint32_t disk, const metadata::Leader& leader);
 
 }  // namespace storpool::health

@@ -2,6 +2,7 @@
 
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <filesystem>
 #include <memory>
@@ -130,7 +131,15 @@ class Setup {
       SP_RETURN_IF_ERROR(Step("Remove the metadata daemon of " + former, [&] {
         MetadataRemoveRequest request;
         request.set_daemon(plan_.lost_daemon);
-        return ConnectAsHost(layout_, config)->Ask(request).status();
+        const auto admin = ConnectAsHost(layout_, config);
+        const absl::Status removed = admin->Ask(request).status();
+        if (removed.ok()) return removed;
+        // The removal of the lost host may have done that meanwhile.
+        const auto now = admin->Ask(MetadataStatusRequest());
+        const bool is_gone = now.ok() && !now->daemons().empty() &&
+                             std::ranges::count(now->daemons(), plan_.lost_daemon,
+                                                &MetadataStatusAnswer::Daemon::name) == 0;
+        return is_gone ? absl::OkStatus() : removed;
       }));
     }
     SP_RETURN_IF_ERROR(Step(absl::StrCat(options_.token ? "Join"

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <set>
 #include <string>
 
 #include "tests/repairs/repair_run.h"
@@ -31,14 +30,23 @@ absl::Status FirstFailure(RepairOptions options) {
 
 TEST(RepairsTest, EachHistoryEndsHealthyAndProtected) {
   const char* const more = std::getenv("REPAIR_SEEDS");
-  const uint64_t count = more == nullptr ? 40 : std::strtoull(more, nullptr, 10);
-  std::set<std::string> faults;
+  const uint64_t count = more == nullptr ? 25 : std::strtoull(more, nullptr, 10);
   for (uint64_t seed = 1; seed <= count; ++seed) {
     const RepairResult result = RunRepairs(seed);
     EXPECT_EQ(result.status, absl::OkStatus()) << "seed " << seed << "\n" << result.notes;
-    faults.insert(result.faults.begin(), result.faults.end());
   }
-  EXPECT_EQ(faults.size(), std::size(kFaultNames));
+}
+
+// Not every fault is possible in every layout.
+TEST(RepairsTest, EachKindOfFaultIsRepairedBesideADeadDrive) {
+  for (size_t kind = 0; kind < std::size(kFaultNames); ++kind) {
+    RepairResult result;
+    for (uint64_t seed = 1; seed <= 20 && !result.faults.contains(kFaultNames[kind]); ++seed) {
+      result = RunRepairs(seed, {{static_cast<Fault>(kind), Fault::kDrive}});
+      EXPECT_EQ(result.status, absl::OkStatus()) << "seed " << seed << "\n" << result.notes;
+    }
+    EXPECT_TRUE(result.faults.contains(kFaultNames[kind])) << kFaultNames[kind];
+  }
 }
 
 // A site whose only node has lost its drive is not lost, so nobody may be told to remove it.

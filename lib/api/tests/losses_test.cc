@@ -184,6 +184,10 @@ TEST_F(LossesTest, TheLastGoodCopyOfADamagedBlockCounts) {
   forget.set_disk(last);
   EXPECT_THAT(std::string(Call<ChangeAnswer>(forget).status().message()),
               HasSubstr("only good copy"));
+  DiskRemoveRequest release;  // the first step of a replacement
+  release.set_disk(last);
+  EXPECT_THAT(std::string(Call<ChangeAnswer>(release).status().message()),
+              HasSubstr("only good copy"));
 }
 
 TEST_F(LossesTest, AnExternalEtcdMemberMayRunOnAnyHost) {
