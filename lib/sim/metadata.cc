@@ -55,7 +55,7 @@ class SimMetadata::Daemon final : private env::KeyValueStore {
   const absl::Status& clone_status() const { return clone_status_; }
   bool shares_log() const { return metadata_.store_ && host_ != kFormer; }
   bool is_member() const {
-    return std::ranges::count(metadata_.store_->votes().members(), host_) > 0;
+    return std::ranges::count(metadata_.store().votes().members(), host_) > 0;
   }
   bool has_all() const { return shares_log() || daemon().state().applied() >= own_log_.last_index; }
 
@@ -312,7 +312,7 @@ void SimMetadata::StartOne(const std::string& host) {
 void SimMetadata::Join(const std::string& host) {
   auto daemon = std::make_unique<Daemon>(*this, host);
   if (const Daemon* leading = Leading()) daemon->BeginAnew(leading->state());
-  store_->votes().AddMember(host);
+  store().votes().AddMember(host);
   site_.control.AddMetadataHost(host);
   daemons_.emplace_back(std::move(daemon))->Start();
 }
@@ -331,11 +331,11 @@ void SimMetadata::Tick() {
 void SimMetadata::ContinueAlone(const std::string& host) {
   Daemon& own = *Find(host);
   CrashAll(/*power_lost=*/false);
-  other_lives_ += TermOf(*store_);
+  other_lives_ += TermOf(store());
   own.BeginAnew(RestoredFrom(BackupOf(own.state())));
   std::erase_if(daemons_, [&own](const auto& daemon) { return daemon.get() != &own; });
-  store_->Restore({});
-  store_->votes().set_members({host});
+  store().Restore({});
+  store().votes().set_members({host});
   own.Start();
 }
 

@@ -13,6 +13,7 @@
 
 #include "absl/status/statusor.h"
 #include "lib/api/admin.h"
+#include "lib/base/check.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/sim/site.h"
 #include "lib/sim/store_service.h"
@@ -116,6 +117,10 @@ class SimMetadata {
 
  private:
   class Daemon;
+  StoreService& store() {  // of several
+    SP_CHECK(store_.has_value());
+    return *store_;
+  }
   Daemon* Find(const std::string& host) const;
   Daemon& Newest() const;
   Daemon* Leading() const;
