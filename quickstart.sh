@@ -11,6 +11,7 @@ esac
 
 echo "== 1. Packages"
 tools/install.sh build volume
+python=$(tools/python.sh)
 tools/build_cache.py
 
 echo "== 2. Build (the first one takes some minutes on a small machine)"
@@ -21,4 +22,4 @@ targets=(//daemons/metadata:storpool_metadata //daemons/node:storpool_node
 bazel build "${flags[@]}" "${targets[@]}"
 bin=$(bazel info "${flags[@]}" bazel-bin 2>/dev/null)
 
-exec /usr/bin/python3 -B tools/quickstart.py --programs="$bin" "$@"
+exec "$python" -B tools/quickstart.py --programs="$bin" "$@"

@@ -63,13 +63,13 @@ fi
 groups=(build volume test)
 [[ $tier == tests || $tier == changed ]] || groups+=(tidy sanitize)
 tools/install.sh "${groups[@]}" || exit 2
-tools/wheels.sh || echo "test.sh: without these packages tests/compat and tidy fail" >&2
+tools/wheels.sh || exit 2
 tools/build_cache.py || exit 2
 
-# Warnings are errors only with the compilers of Debian 12, which CI uses.
+# Warnings are errors only with the GCC that CI uses.
 mkdir -p .cache
 {
-  [[ $(gcc -dumpversion) == 12 ]] ||
+  [[ $(gcc -dumpversion) =~ ^16(\.|$) ]] ||
     echo "build:strict --per_file_copt=.*,-tests/canary@-Wno-error"
 } >.cache/compilers.bazelrc
 

@@ -55,12 +55,9 @@ def _variants(ctx, toolchain):
         # Without a timestamp the result is the same in each clone, and can be cached.
         flags = ["-fpch-instantiate-templates", "-Xclang", "-fno-pch-timestamp"]
         return {".gch/O0": flags + ["-O0"], ".gch/optimized": flags + ["-O1"]}
-    variants = {".gch/default": []}
 
-    # After gcc 12, the -O1 of tests needs a header of its own.
-    if not any(["/12/include" in path for path in toolchain.built_in_include_directories]):
-        variants[".gch/O1"] = ["-O1"]
-    return variants
+    # The -O1 of tests needs a header of its own.
+    return {".gch/default": [], ".gch/O1": ["-O1"]}
 
 def _compile(ctx, toolchain, header, suffix, flags):
     result = ctx.actions.declare_file(header.basename + suffix, sibling = header)

@@ -1,5 +1,6 @@
 """What a workspace needs that uses this one: docs/library.md has the lines."""
 
+load(":local_tools.bzl", "local_tools")
 load(":system_libraries.bzl", "system_libraries")
 
 # Bazel 4's built-in WORKSPACE suffix wants to download these; ours are enough for C++ and offline.
@@ -20,6 +21,7 @@ _stand_in_repository = repository_rule(implementation = _stand_in, local = True)
 
 def storpool_workspace():
     """Declares the system's libraries, and stand-ins for what Debian's Bazel would download."""
+    local_tools()
     system_libraries()
     for name in _STAND_INS:
         if not native.existing_rule(name):

@@ -24,7 +24,9 @@ def installed_versions() -> dict[str, str]:
     """The version of each package that can affect a build."""
     listed = subprocess.run(["dpkg-query", "--show", *TOOLCHAIN], capture_output=True, text=True,
                             check=False)
-    return parse_versions(listed.stdout)
+    # The compiler in use need not come from a package.
+    gcc = subprocess.getoutput(f"{os.environ.get('CC', 'gcc')} -dumpfullversion")
+    return parse_versions(f"{listed.stdout}\ncompiler {gcc}")
 
 
 def parse_versions(text: str) -> dict[str, str]:

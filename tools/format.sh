@@ -13,4 +13,4 @@ files=("$@")
 # clang-format would take any other file for C++, and destroy it.
 mapfile -t files < <(printf '%s\n' "${files[@]}" | grep -E '\.(h|cc|c)$')
 ((${#files[@]})) || { echo "format.sh: no C or C++ files" >&2; exit 1; }
-exec "$(command -v clang-format-16 || echo clang-format-19)" "${mode[@]}" "${files[@]}"
+exec clang-format-22 "${mode[@]}" "${files[@]}"

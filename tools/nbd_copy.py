@@ -1,4 +1,4 @@
-"""Copies and compares over NBD with many requests under way, by libnbd (python3-libnbd).
+"""Copies and compares over NBD with many requests under way, by libnbd (tools/python.sh).
 
 Every function takes progress(done_bytes, total_bytes). Errors of the device are raised.
 """

@@ -11,6 +11,7 @@ Installs what is missing. Prints the findings, and one line "ok ..." or "FAIL ..
 source, for ruff and for mypy; exits 1 if any failed. C++ needs the headers that a build generates.
 """
 import concurrent.futures
+import functools
 import json
 import os
 import re
@@ -47,6 +48,12 @@ def run(*command: str) -> tuple[bool, str]:
     done = subprocess.run(command, cwd=ROOT, text=True, check=False,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     return done.returncode == 0, done.stdout.strip()
+
+
+@functools.cache
+def gcc_directory() -> Path:
+    """Where the C++ library of the build is, as in bazel/local_tools.bzl."""
+    return Path(run(os.environ.get("CC", "gcc"), "-print-libgcc-file-name")[1]).resolve().parent
 
 
 def is_test(path: str) -> bool:
@@ -100,7 +107,8 @@ def clang_tidy(unit: str, chosen: list[str]) -> tuple[bool, str]:
     lines = json.dumps([{"name": path} for path in chosen])
     good, output = run("clang-tidy-22", "--quiet", "--config-file=.clang-tidy", FAST,
                        f"--line-filter={lines}", unit, "--",
-                       "-std=c99" if unit.endswith(".c") else "-std=c++20", *INCLUDES,
+                       "-std=c99" if unit.endswith(".c") else "-std=c++23", *INCLUDES,
+                       f"--gcc-install-dir={gcc_directory()}",
                        *(FIO_OPTIONS if unit == FIO_ENGINE else []))
     output = re.sub(r"\d+ warnings? generated\.\n", "", output)  # In headers of the system.
     if re.search(r"\.pb\.h' file not found", output):
@@ -164,9 +172,10 @@ def main() -> int:
     results = []
     if python:
         results.append(report(f"ruff, {len(python)} files",
-                              run(str(WHEELS / "linters/bin/ruff"), "check", "--quiet", *python)))
+                              run(str(WHEELS / "python/bin/ruff"), "check", "--quiet", *python)))
     if typed:
-        results.append(report(f"mypy, {len(typed)} files", run("mypy", *typed)))
+        results.append(report(f"mypy, {len(typed)} files",
+                              run(str(WHEELS / "python/bin/mypy"), *typed)))
     groups = neighbours(translation_units(tree, chosen), chosen)
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         found = pool.map(lambda units: clang_tidy_all(units, chosen), groups)

@@ -18,13 +18,14 @@ if [[ -n $include ]]; then
     precompiled=$directory/${arguments[include]}.gch/$variant
     [[ -e $precompiled ]] || continue
     arguments[include - 1]=-include-pch arguments[include]=$precompiled
+    # One header serves -O1 and -O2, which define the same macros; clang would refuse that.
+    [[ $variant == O0 ]] || arguments+=(-Xclang -fno-validate-pch)
     break
   done
 fi
 
-for clang in /usr/bin/clang-16 /usr/bin/clang-19 clang; do
-  [[ ! -x $clang ]] || break
-done
+clang=/usr/bin/clang-22
+[[ -x $clang ]] || clang=clang
 "$clang" "${arguments[@]}" || exit
 
 # The files in a precompiled header are listed by absolute paths, which Bazel would not recognize.

@@ -24,7 +24,7 @@ class ModuleTest(unittest.TestCase):
         script = (f"go mod init example\n{manual.blocks(README, 'Install')[0]}"
                   "go build\ngo test -vet=off libstorpool/client")
         subprocess.run(["sh", "-ec", script], cwd=self.module, check=True, env={
-            "PATH": "/usr/bin", "HOME": self.module, "GOPROXY": "off", "GOSUMDB": "off",
+            "PATH": os.environ["PATH"], "HOME": self.module, "GOPROXY": "off", "GOSUMDB": "off",
             "GOFLAGS": "-modcacherw -mod=mod", "GOMODCACHE": f"{WHEELS}/go",
             "GOCACHE": f"{WHEELS}/go-build"})
 

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Makes the wheel of storpool.block. It uses ctypes, so one wheel serves every Python 3.
+# Makes the wheel of storpool.block. It uses ctypes, so one wheel serves later Pythons too.
 # Usage: wheel.sh OUT VERSION PLATFORM LIBRARY [NOTICE]      Run it from the root of the workspace.
 set -euo pipefail
 out=$1 version=$2 platform=$3 library=$4
@@ -18,7 +18,7 @@ Version: $version
 Summary: Manage, read and write the volumes of a libstorpool cluster
 License: Apache-2.0
 Classifier: Typing :: Typed
-Requires-Python: >=3.9
+Requires-Python: >=3.14
 Description-Content-Type: text/markdown
 
 END

@@ -73,7 +73,8 @@ absl::StatusOr<embed::ClusterFile> FindClusterFile(const HostLayout& layout,
     return absl::InvalidArgumentError(path + " belongs to another cluster than the drives");
   }
   if (!options.cluster_file.empty()) return embed::LoadClusterFile(options.cluster_file);
-  return embed::LoadClusterFile(layout.cluster_file).value_or(embed::ClusterFile{.uuid = uuid});
+  return embed::LoadClusterFile(layout.cluster_file)
+      .value_or(embed::ClusterFile{.uuid = uuid, .name = "", .secret = ""});
 }
 
 HostListAnswer HostsOfRecords(const metadata::Records& records) {

@@ -4,9 +4,8 @@ places where it has been. Pure; small histories only, since the search may be ex
 import contextlib
 import math
 from collections.abc import Callable, Hashable, Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
-State = TypeVar("State", bound=Hashable)
 NEVER = math.inf
 
 
@@ -24,8 +23,8 @@ class Impossible(Exception):
     """An object in this state does not answer so."""
 
 
-def is_linearizable(history: Sequence[Operation], state: State,
-                    step: Callable[[State, Operation], State]) -> bool:
+def is_linearizable[State: Hashable](history: Sequence[Operation], state: State,
+                                     step: Callable[[State, Operation], State]) -> bool:
     """`state` is that before the history; step() gives the one after an operation, or raises
     Impossible."""
     # Answered ones last: they are tried first.

@@ -20,7 +20,7 @@ def install_packages():
     if not os.path.exists(os.path.join(WHEELS, "packages.txt")):
         raise RuntimeError(f"{WHEELS} does not have the Python packages: run tools/wheels.sh")
     target = tempfile.mkdtemp(prefix="packages-", dir=os.environ.get("TEST_TMPDIR"))
-    subprocess.run(["/usr/bin/python3", "-m", "pip", "install", "--quiet", "--no-index",
+    subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--no-index",
                     "--find-links", WHEELS, "--target", target, "--requirement", PACKAGES],
                    check=True)
     sys.path.insert(0, target)

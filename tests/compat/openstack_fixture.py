@@ -86,7 +86,7 @@ class OpenStackCluster(ApiCluster):
             raise RuntimeError(f"{OPENSTACK_WHEELS} does not have the Python packages: run "
                                "tools/wheels.sh")
         target = os.path.join(self.folder, "openstack")
-        run("/usr/bin/python3", "-m", "pip", "install", "--quiet", "--no-index", "--no-deps",
+        run(sys.executable, "-m", "pip", "install", "--quiet", "--no-index", "--no-deps",
             "--no-compile", "--root-user-action", "ignore", "--find-links", OPENSTACK_WHEELS,
             "--target", target, "--requirement", OPENSTACK_PACKAGES)
         sys.path.insert(0, target)

@@ -37,7 +37,7 @@ def build_go_client(folder):
     shutil.copytree(GO_CLIENT, folder, dirs_exist_ok=True)
     run_protoc(*(f"--{plugin}_{option}" for plugin in ("go", "go-grpc")
                  for option in (f"out={folder}", "opt=module=libstorpool")))
-    subprocess.run(["/usr/bin/go", "build", "-o", "client", "."], cwd=folder, check=True, env={
+    subprocess.run(["go", "build", "-o", "client", "."], cwd=folder, check=True, env={
         "PATH": os.environ["PATH"], "HOME": folder, "GOPROXY": "off", "GOFLAGS": "-modcacherw",
         "GOMODCACHE": os.path.join(WHEELS, "go"), "GOCACHE": os.path.join(WHEELS, "go-build")})
     return os.path.join(folder, "client")

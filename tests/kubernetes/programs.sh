@@ -28,7 +28,7 @@ runtime() {
 
 # Without optimization, which shortens the build.
 sidecars() {
-  need go "install Go 1.26 or later"
+  need go "install Go 1.27 or later"
   export GOMODCACHE=$cache/go/modules GOCACHE=$cache/go/build CGO_ENABLED=0
   export GOFLAGS="-modcacherw -buildvcs=false"
   cd "$here/sidecars"

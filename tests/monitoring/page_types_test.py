@@ -1,5 +1,6 @@
 """Checks the dashboard's scripts with TypeScript, against types made from the proto files."""
 import glob
+import os
 import re
 import subprocess
 import tempfile
@@ -9,6 +10,8 @@ from pathlib import Path
 from google.protobuf import descriptor_pb2, descriptor_pool
 from google.protobuf.descriptor import FieldDescriptor
 
+TSC = Path(os.environ.get("STORPOOL_WHEELS", "/var/tmp/storpool-wheels"),
+           "npm/node_modules/.bin/tsc")
 SCALARS = {FieldDescriptor.CPPTYPE_BOOL: "boolean", FieldDescriptor.CPPTYPE_STRING: "string"}
 COMMON = "type Given<T> = T extends object ? {[Key in keyof T]?: Given<T[Key]>} : T;\n"
 
@@ -62,7 +65,7 @@ class PageTypesTest(unittest.TestCase):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         Path(folder, "api.d.ts").write_text(types_of_gateway(folder), "utf-8")
         done = subprocess.run(
-            ["tsc", "--noEmit", "--allowJs", "--checkJs", "--strict", "--noUnusedLocals",
+            [TSC, "--noEmit", "--allowJs", "--checkJs", "--strict", "--noUnusedLocals",
              "--noUnusedParameters", "--noImplicitReturns", "--skipDefaultLibCheck",
              "--target", "es2021", "--typeRoots", folder, f"{folder}/api.d.ts",
              *glob.glob("lib/dashboard/page/*.[jt]s")],

@@ -132,7 +132,7 @@ class Machine:
         return subprocess.run(["nsenter", f"--target={self.init}", "--net", *command], text=True,
                               stdout=subprocess.PIPE, check=True).stdout
 
-    def connect(self, others: list["Machine"], addresses: list[str]) -> None:
+    def connect(self, others: list[Machine], addresses: list[str]) -> None:
         """Puts this machine and others on one network; they must be up."""
         def ip(machine: Machine, words: str) -> None:
             machine.reach("ip", *words.split())

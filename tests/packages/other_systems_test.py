@@ -17,6 +17,16 @@ CHROOT = """mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"; mount --r
 mount --rbind "$0" "$0"; cd "$0"; /sbin/pivot_root . mnt; umount --lazy mnt
 exec env -i PATH=/usr/sbin:/usr/bin HOME=/root DEBIAN_FRONTEND=noninteractive bash -ec "$1"
 """
+# The compilers use the system's headers and libraries, and programs find their C++ runtime.
+TOOLS = """for name in gcc g++ cc c++; do
+  printf '#!/bin/sh\\nexec %s --sysroot=/ "$@"\\n' {0}/bin/x86_64-conda-linux-gnu-$name \\
+    >/usr/local/bin/$name
+  chmod +x /usr/local/bin/$name
+done
+ln -s {0}/bin/python3.* {0}/bin/go {0}/bin/cmake {0}/bin/node {0}/bin/npm /usr/local/bin
+cp -d {0}/lib/libstdc++.so.6* /usr/local/lib; ldconfig
+export PATH=/usr/local/bin:$PATH
+"""
 
 
 def run(*command, **variables):
@@ -161,7 +171,12 @@ class Source(unittest.TestCase):
         root = Path(self.enterContext(tempfile.TemporaryDirectory()), "debian")
         fresh_debian_13(root)
         run("git", "clone", os.environ["BUILD_WORKSPACE_DIRECTORY"], root / "srv/libstorpool")
-        inside(root, "cd /srv/libstorpool; ./quickstart.sh; ./test.sh --quick")
+        python = (root / "srv/libstorpool/.python-version").read_text().strip()
+        tools = conda("tools", "gxx_impl_linux-64=16", f"python={python}", "go-nocgo=1.27",
+                      "cmake=4.4", "nodejs=26")
+        run("cp", "-a", "--parents", tools, root)
+        inside(root, TOOLS.format(tools) +
+               "cd /srv/libstorpool; ./quickstart.sh; ./test.sh --quick")
 
 
 if __name__ == "__main__":

@@ -54,7 +54,7 @@ class BindingsTest(unittest.TestCase):
     def go(self, *words):
         # -mod=mod stands in for "go mod tidy", which needs the network.
         subprocess.run(["go", *words], cwd=self.work, check=True, env={
-            "PATH": "/usr/bin", "HOME": self.work, "GOPROXY": "off", "GOSUMDB": "off",
+            "PATH": os.environ["PATH"], "HOME": self.work, "GOPROXY": "off", "GOSUMDB": "off",
             "GOFLAGS": "-modcacherw -mod=mod", "GOMODCACHE": f"{WHEELS}/go",
             "GOCACHE": f"{WHEELS}/go-build"})
 

@@ -1,6 +1,6 @@
 """Keeps what tests/released compares with: run once for each release, with its own programs.
 
-    /usr/bin/python3 -B -m tests.released.keep_release PROGRAMS COMMIT
+    "$(tools/python.sh)" -B -m tests.released.keep_release PROGRAMS COMMIT
 
 PROGRAMS is a folder with the programs of releases.PROGRAMS as they were built from COMMIT, which is
 checked out. All goes to tests/released/COMMIT."""

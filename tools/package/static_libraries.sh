@@ -11,6 +11,8 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/libstorpool/static
 mkdir -p "$cache"
 work=$(mktemp -d "$cache/work.XXXXXX")
 trap 'rm -rf "$work"' EXIT
+# Debian's sources, by the compiler that they were patched for.
+export CC=/usr/bin/gcc CXX=/usr/bin/g++
 flags="-fPIC -fno-semantic-interposition -ffunction-sections -fdata-sections -w"
 flags+=" -fstack-protector-strong -D_FORTIFY_SOURCE=2"
 
@@ -34,7 +36,7 @@ fetch() {
 # with_cmake TARGET COMPILER_FLAGS OPTION...
 with_cmake() {
   CXXFLAGS="$flags -ffile-prefix-map=$PWD=. $2" cmake -G Ninja -B out -DCMAKE_BUILD_TYPE=None \
-    -DCMAKE_CXX_STANDARD=17 -DBUILD_SHARED_LIBS=OFF "${@:3}" &&
+    -DCMAKE_POLICY_VERSION_MINIMUM=3.5 -DCMAKE_CXX_STANDARD=17 -DBUILD_SHARED_LIBS=OFF "${@:3}" &&
     cmake --build out --parallel "$(nproc)" --target "$1"
 }
 
@@ -72,7 +74,7 @@ library libre2-dev make obj/libre2.a REBUILD_TABLES=1 CXXFLAGS="$flags -O1"
 library prometheus-cpp-dev with_cmake core "-O2 -DNDEBUG" "${unity[@]}" \
   -DENABLE_{PULL,PUSH,COMPRESSION,TESTING}=OFF -DUSE_THIRDPARTY_LIBRARIES=OFF
 library libisal-dev make -f Makefile.unx lib units=crc lib_name=bin/libisal.a DEBUG= \
-  CC="gcc $flags"
+  CC="$CC $flags"
 # -O1 compiles much sooner. These two are off the data path, and only the libraries use them.
 library librocksdb-dev with_cmake rocksdb "-O1 -DNDEBUG" "${unity[@]}" -DPORTABLE=ON -DUSE_RTTI=ON \
   -DWITH_SNAPPY=ON -DROCKSDB_BUILD_SHARED=OFF -DFAIL_ON_WARNINGS=OFF \

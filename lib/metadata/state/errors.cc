@@ -21,7 +21,7 @@ constexpr std::string_view kMismatch = "runIfVersionIsMismatch";
 
 absl::Status Make(absl::StatusCode code, std::string_view name, std::string_view text) {
   absl::Status status(code, std::string(text));
-  status.SetPayload(kPayloadUrl, absl::Cord(std::string(name)));
+  status.SetPayload(kPayloadUrl, absl::Cord(absl::string_view(name.data(), name.size())));
   return status;
 }
 

@@ -1,6 +1,6 @@
 module judge
 
-go 1.25.0
+go 1.27
 
 require (
 	github.com/Masterminds/semver/v3 v3.4.0 // indirect

@@ -1,6 +1,6 @@
 module sidecars
 
-go 1.26.0
+go 1.27
 
 require (
 	github.com/container-storage-interface/spec v1.12.0

@@ -1,5 +1,5 @@
 # A user's project: builds the appliance in SOURCE against an installed libstorpool.
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(appliance CXX)
 
 find_package(storpool 0.1 REQUIRED)

@@ -1,6 +1,4 @@
 """An open volume for asyncio. The event loop watches the volume's completion descriptor."""
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ctypes

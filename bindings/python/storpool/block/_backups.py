@@ -1,6 +1,4 @@
 """Backups, their schedules and their jobs. storpool_bridge or an appliance does the work."""
-from __future__ import annotations
-
 import ctypes
 import dataclasses
 from collections.abc import Iterator

@@ -1,6 +1,4 @@
 """The connection to a cluster."""
-from __future__ import annotations
-
 import ctypes
 import json
 import os

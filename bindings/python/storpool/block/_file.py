@@ -1,6 +1,4 @@
 """An open volume as a file object."""
-from __future__ import annotations
-
 import ctypes
 import errno
 import io

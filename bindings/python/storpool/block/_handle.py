@@ -2,19 +2,16 @@
 
 A handle is freed once, when no thread is in a call with it, and after its children.
 """
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import os
 import threading
 import weakref
 from collections.abc import Callable, Iterator
-from typing import Any, TypeVar
+from typing import Any
 
 from . import _native, _threads
 
-T = TypeVar("T")
 _FREE = {"connection": "sp_cluster_free", "volume": "sp_volume_close", "watch": "sp_watch_close"}
 
 
@@ -56,7 +53,8 @@ class Handle:
     def manage(self, function: str, *arguments: Any) -> int:
         return self.interruptibly(lambda: self.call(function, *arguments))
 
-    def interruptibly(self, work: Callable[[], T], undo: Callable[[T], None] | None = None) -> T:
+    def interruptibly[T](self, work: Callable[[], T],
+                         undo: Callable[[T], None] | None = None) -> T:
         """Python runs signal handlers on the main thread, and only while that is not in C.
 
         If one raises, the work goes on in the background, and `undo` gets its result.
@@ -78,8 +76,8 @@ class Handle:
             raise
         return future.result()
 
-    def collect(self, visitor_type: Any, convert: Callable[..., T], function: str,
-                *arguments: Any) -> list[T]:
+    def collect[T](self, visitor_type: Any, convert: Callable[..., T], function: str,
+                   *arguments: Any) -> list[T]:
         """Calls a function that takes a visitor, and returns what it visits."""
         found = []
 

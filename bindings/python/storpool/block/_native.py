@@ -1,6 +1,4 @@
 """The C API through ctypes, which releases the GIL during each call."""
-from __future__ import annotations
-
 import ctypes
 import json
 import operator
@@ -171,7 +169,7 @@ def pass_warning_on() -> None:
 def call(name: str, *arguments: Any) -> int:
     """Calls a function of the library, and raises its error."""
     function = getattr(_library, name)
-    result: int = function(*map(_convert, function.argtypes, arguments)) or 0
+    result: int = function(*map(_convert, function.argtypes, arguments, strict=True)) or 0
     if result < 0:
         raise _last_error(result)
     return result

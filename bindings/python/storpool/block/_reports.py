@@ -1,13 +1,9 @@
 """What a cluster reports about itself, as plain values. Sizes are in bytes, times in seconds."""
 # at() returns a dataclasses.field, which is no shared default.
 # ruff: noqa: RUF009
-from __future__ import annotations
-
 import dataclasses
 import typing
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 def at(path: str) -> Any:
@@ -15,7 +11,7 @@ def at(path: str) -> Any:
     return dataclasses.field(metadata={"path": path})
 
 
-def read(kind: type[T], message: dict[str, Any]) -> T:
+def read[T](kind: type[T], message: dict[str, Any]) -> T:
     """Makes a report from a message in protobuf's JSON mapping."""
     types = typing.get_type_hints(kind)
     values = {}
@@ -36,10 +32,6 @@ def _convert(kind: Any, value: Any) -> Any:
     if dataclasses.is_dataclass(kind):
         return read(typing.cast(Any, kind), value or {})
     return kind() if value is None else kind(value)
-
-
-# get_type_hints cannot evaluate "int | None" on Python 3.9.
-OptionalInt = typing.Optional[int]  # noqa: UP045
 
 
 @dataclasses.dataclass(frozen=True)
@@ -111,10 +103,10 @@ class Load:
 @dataclasses.dataclass(frozen=True)
 class Smart:
     failing: bool = at("isFailing")
-    wear_percent: OptionalInt = at("wearPercent")
-    temperature: OptionalInt = at("temperatureCelsius")
-    media_errors: OptionalInt = at("mediaErrors")
-    power_on_hours: OptionalInt = at("powerOnHours")
+    wear_percent: int | None = at("wearPercent")
+    temperature: int | None = at("temperatureCelsius")
+    media_errors: int | None = at("mediaErrors")
+    power_on_hours: int | None = at("powerOnHours")
 
 
 OptionalSmart = typing.Optional[Smart]  # noqa: UP045
@@ -150,7 +142,7 @@ class Work:
     kind: str  # "rebuild", "resync", "relocation", "scrub" or "cleaning"
     done: int = at("doneBytes")
     left: int = at("leftBytes")
-    seconds_left: OptionalInt = at("leftSeconds")
+    seconds_left: int | None = at("leftSeconds")
 
 
 @dataclasses.dataclass(frozen=True)

@@ -1,16 +1,11 @@
 """Runs blocking calls on other threads. Executors refuse work once the main thread has returned."""
-from __future__ import annotations
-
 import asyncio
 import concurrent.futures
 import threading
 from collections.abc import Callable
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def start(work: Callable[[], T]) -> concurrent.futures.Future[T]:
+def start[T](work: Callable[[], T]) -> concurrent.futures.Future[T]:
     future: concurrent.futures.Future[T] = concurrent.futures.Future()
     future.set_running_or_notify_cancel()
 
@@ -27,5 +22,5 @@ def start(work: Callable[[], T]) -> concurrent.futures.Future[T]:
     return future
 
 
-def start_async(work: Callable[[], T]) -> asyncio.Future[T]:
+def start_async[T](work: Callable[[], T]) -> asyncio.Future[T]:
     return asyncio.wrap_future(start(work))

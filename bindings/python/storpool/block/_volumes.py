@@ -2,8 +2,6 @@
 
 An object follows a rename, and never reaches a later volume of its name.
 """
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ctypes
@@ -11,7 +9,7 @@ import dataclasses
 import errno
 import re
 from collections.abc import AsyncIterator, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, Self
 
 from . import _native, _threads
 from ._async_device import AsyncDevice
@@ -109,7 +107,7 @@ class _Image:
         self._call("sp_volume_clone", name)
         return self.cluster.volumes[name]
 
-    def rename(self: Image, name: str) -> Image:
+    def rename(self, name: str) -> Self:
         """Also while it is open. Returns an object with the new name."""
         self._call("sp_volume_rename", name)
         return dataclasses.replace(self, name=name)
@@ -166,9 +164,6 @@ class _Image:
         return handle
 
 
-Image = TypeVar("Image", bound=_Image)
-
-
 class Snapshot(_Image):
     """The contents of a volume at one moment; read-only."""
 
@@ -216,7 +211,7 @@ class Volume(_Image):
         self._call("sp_volume_delete")
 
 
-class _Collection(Generic[Image]):
+class _Collection[Image: _Image]:
     _kind: type[Image]
 
     def __init__(self, cluster: Cluster) -> None:

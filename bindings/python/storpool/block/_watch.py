@@ -1,6 +1,4 @@
 """A cluster's events."""
-from __future__ import annotations
-
 import dataclasses
 import select
 from collections.abc import Iterator
