@@ -1,4 +1,5 @@
 """The sockets that attach prints. tests/kernel/vhost_user.py runs a real guest on them."""
+import ctypes
 import os
 import socket
 import struct
@@ -28,7 +29,8 @@ class VhostTest(unittest.TestCase):
             socket.send_fds(link, [message], files)
             link.recv(20, socket.MSG_WAITALL)
 
-        memory, kick = os.memfd_create("guest"), os.eventfd(0)
+        # Portable builds of Python lack os.memfd_create.
+        memory, kick = ctypes.CDLL(None).memfd_create(b"guest", 0), os.eventfd(0)
         os.ftruncate(memory, MIB)
         send(SET_MEMORY_TABLE, [memory], 1, 0, MIB, 0, 0)
         send(SET_RING_SIZE, [], 8 << 32)

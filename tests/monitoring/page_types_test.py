@@ -33,7 +33,7 @@ def declare(message, declared):
             kind = " | ".join(f'"{value.name}"' for value in field.enum_type.values)
         else:
             kind = SCALARS.get(field.cpp_type, "number")
-        if field.label == FieldDescriptor.LABEL_REPEATED:
+        if field.is_repeated:
             kind = f"({kind})[]"
         elif field.containing_oneof and field.containing_oneof.name.startswith("_"):
             kind += " | null"

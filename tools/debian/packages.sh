@@ -37,6 +37,14 @@ libstorpool ($version) bookworm; urgency=medium
  -- $(sed -n 's/^Maintainer: //p' tools/debian/control)  $(date -uRd "@$SOURCE_DATE_EPOCH")
 TEXT
 
+# GCC's runtime need not come from a package. Then no dependency can name its version.
+runtime=$(ldd "$work/storpool/usr/bin/storpool_node" | awk '$1 == "libstdc++.so.6" { print $3 }')
+if [[ -n $runtime ]] && ! dpkg-query --search "$(realpath "$runtime")" &>/dev/null; then
+  echo "packages: $runtime is not from a package; hosts of libstorpool.so need it too" >&2
+  echo "libstdc++ 6 libstdc++6" >"$work/debian/shlibs.local"
+fi
+echo "libgcc_s 1 libgcc-s1" >>"$work/debian/shlibs.local"
+
 # As Debian wants them: manual pages compressed.
 tidy() {
   local page link

@@ -12,8 +12,7 @@ directories=$(tools/package/static_libraries.sh)
 # Every Debian package whose code ends up in a binary: as an archive, or through its headers.
 contained=(libabsl-dev libboost1.74-dev libbsd-dev libc-ares-dev libedit-dev libgrpc-dev
   libisal-dev libmd-dev libncurses-dev libprotobuf-dev libre2-dev librocksdb-dev libsnappy-dev
-  libssl-dev libstdc++-12-dev nlohmann-json3-dev prometheus-cpp-dev libbz2-dev liblz4-dev
-  libzstd-dev)
+  libssl-dev nlohmann-json3-dev prometheus-cpp-dev libbz2-dev liblz4-dev libzstd-dev)
 archives=(-l:lib{grpc++_reflection,grpc++,grpc,gpr,upb,address_sorting,cares}.a
   -l:lib{snappy,bz2,lz4,zstd,edit,tinfo,bsd,md}.a)
 # Programs can link Debian's own builds of protobuf and RocksDB, which are better optimized.
@@ -44,12 +43,15 @@ link() {
 notice() {
   local package license files=()
   echo "libstorpool is licensed under the Apache License, version 2.0. Its binaries contain code"
-  echo "of the following Debian packages. OpenSSL is contained only in the Python wheel."
+  echo "of the following packages. OpenSSL is contained only in the Python wheel."
   for package in "${contained[@]}"; do
     dpkg-query --show --showformat '\n======== ${source:Package} ${source:Version}\n\n' "$package"
     files+=("/usr/share/doc/$package/copyright")
     cat "${files[-1]}"
   done
+  printf '\n======== libstdc++ of GCC %s\n\n' "$(g++ -dumpfullversion)"
+  files+=(/usr/share/doc/libstdc++6/copyright)
+  cat "${files[-1]}"
   for license in /usr/share/common-licenses/*; do
     if grep -qF "$license" "${files[@]}"; then
       printf '\n======== %s\n\n' "$license"

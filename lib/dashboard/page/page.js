@@ -25,7 +25,7 @@ function route() {
 }
 
 /** @param {string} shown */
-function navigation(shown) {
+function navigationBar(shown) {
   const {who, role = "", project} = access() ?? {};
   const signOut = () => {
     sessionStorage.removeItem("token");
@@ -57,7 +57,7 @@ function draw() {
   failures.clear();
   const [severity, headline, summary] = verdict(), isStale = failures.size > 0;
   const {page, name} = route(), found = Object.keys(PAGES).includes(page) ? PAGES[page] : undefined;
-  update($("nav"), navigation(page));
+  update($("nav"), navigationBar(page));
   update($("#banner"), make("h1", {id: "verdict"}, headline), make("p", {id: "summary"}, summary));
   $("#banner").className = severity;
   document.body.className = isStale ? "stale" : "";
