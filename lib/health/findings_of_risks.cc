@@ -4,6 +4,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -15,6 +16,8 @@
 
 namespace storpool::health {
 namespace {
+
+constexpr size_t kRebasesListedMax = 5;
 
 using NodesByDomain = std::map<std::string, metadata::NodeSet>;
 
@@ -50,6 +53,18 @@ struct Risk {
   }
 };
 
+void AddAcceptance(const Risk& risk, FindingDraft& draft) {
+  const auto [noun, name] = risk.Owner();
+  Steps steps = {
+      noun == "template" ? remedy::Step("storpoolctl template $0 acceptRisk $1", name, risk.kind)
+      : noun == "volume" ? remedy::Step("storpoolctl volume $0 acceptRisk $1", name, risk.kind)
+                         : remedy::Step("storpoolctl snapshot $0 acceptRisk $1", name, risk.kind)};
+  if (risk.what_if.view().leader.state().cluster_level() < model::kAcceptedRisksLevel) {
+    steps.insert(steps.begin(), "storpoolctl metadata level raise");
+  }
+  draft.Remedy("if that is intended, accept the risk", steps);
+}
+
 void AddRemediesOfRisk(const Risk& risk, bool loses_data, bool is_spread, FindingDraft& draft) {
   const auto [noun, name] = risk.Owner();
   if (!loses_data) {
@@ -68,18 +83,75 @@ void AddRemediesOfRisk(const Risk& risk, bool loses_data, bool is_spread, Findin
   } else if (noun == "volume") {
     draft.Remedy("keep more copies", {{"storpoolctl volume $0 update replication 2", name}});
   }
-  Steps steps = {
-      noun == "template" ? remedy::Step("storpoolctl template $0 acceptRisk $1", name, risk.kind)
-      : noun == "volume" ? remedy::Step("storpoolctl volume $0 acceptRisk $1", name, risk.kind)
-                         : remedy::Step("storpoolctl snapshot $0 acceptRisk $1", name, risk.kind)};
-  if (risk.what_if.view().leader.state().cluster_level() < model::kAcceptedRisksLevel) {
-    steps.insert(steps.begin(), "storpoolctl metadata level raise");
+  AddAcceptance(risk, draft);
+}
+
+std::string WhoseLoss(const Risk& risk, const WhatIf::Exposure& exposed) {
+  return exposed.domains.size() > 3 ? "one " + risk.kind : absl::StrJoin(exposed.domains, " or ");
+}
+
+bool Accepts(const WhatIf& what_if, const Table& table, const std::string& kind) {
+  const auto& planned = what_if.TopologyWith(metadata::Copies::kPlanned).tables->at(table.id());
+  const AcceptedRisk accepted = metadata::AcceptedRiskOf(table, planned.needed);
+  // Whoever accepts the loss of a host has accepted that of its site.
+  return accepted.host() || (kind == "site" && accepted.site());
+}
+
+// `clones` lie on the table of `own`, and read the table of `parent`.
+void AddRiskOfClones(const Risk& own, const std::vector<const Volume*>& clones,
+                     const std::string& parent, const std::string& whose_loss, Findings& findings) {
+  const metadata::State& state = own.what_if.view().leader.state();
+  const std::string subject = metadata::NameOfTable(state, own.table);
+  FindingDraft draft = findings.Add(
+      Finding::WARNING, "data-at-risk", subject,
+      absl::StrCat(metadata::NameOf(*clones.front()),
+                   clones.size() > 1 ? absl::StrCat(" and ", clones.size() - 1, " more") : "",
+                   " of ", subject, " would lose data if ", whose_loss, " were lost"));
+  draft
+      .Because(absl::StrCat("a parent's data lies in ", parent,
+                            ", and that risk is accepted only there"))
+      .Until("the parent's data is copied, or the risk is accepted here too");
+  Steps steps;
+  for (const Volume* clone : clones) {
+    if (steps.size() == kRebasesListedMax) break;
+    if (state.records().operations_of.contains(clone->lineage())) continue;
+    const std::string name = metadata::NameOf(*clone);
+    steps.push_back(clone->snapshot() ? remedy::Step("storpoolctl snapshot $0 rebase", name)
+                                      : remedy::Step("storpoolctl volume $0 rebase", name));
   }
-  draft.Remedy("if that is intended, accept the risk", steps);
+  if (steps.empty()) {
+    draft.Remedy("wait for the copy; this command shows it", {Do::WAIT, "storpoolctl task list"});
+  } else {
+    draft.Remedy("copy the parent's data", steps);
+  }
+  AddAcceptance(own, draft);
+}
+
+// An acceptance does not speak for clones in other tables. True if some have the risk.
+bool AddInheritedRisks(const Risk& risk, const NodesByDomain& domains, Findings& findings) {
+  const WhatIf& what_if = risk.what_if;
+  const metadata::State& state = what_if.view().leader.state();
+  const WhatIf::Exposure lost =
+      what_if.ExposureOf(risk.table.id(), metadata::Copies::kPlanned, domains, 1);
+  if (lost.chains.empty()) return false;
+  std::map<uint32_t, std::vector<const Volume*>> clones;  // by their own table
+  for (const WhatIf::Use& use : what_if.UsesOf(risk.table.id())) {
+    const Table& own = *state.FindTable(state.FindLine(use.volume->lineage())->table());
+    if (use.volume->deleted() || Accepts(what_if, own, risk.kind)) continue;
+    std::vector<const Volume*>& of_table = clones[own.id()];
+    if (of_table.empty() || of_table.back() != use.volume) of_table.push_back(use.volume);
+  }
+  for (const auto& [id, volumes] : clones) {
+    AddRiskOfClones({what_if, *state.FindTable(id), 1, risk.kind}, volumes,
+                    metadata::NameOfTable(state, risk.table), WhoseLoss(risk, lost), findings);
+  }
+  return !clones.empty();
 }
 
 // True if the table has this risk.
 bool AddRisk(const Risk& risk, const NodesByDomain& domains, Findings& findings) {
+  if (Accepts(risk.what_if, risk.table, risk.kind))
+    return AddInheritedRisks(risk, domains, findings);
   const auto exposure = [&](uint32_t least) {
     return risk.what_if.ExposureOf(risk.table.id(), metadata::Copies::kPlanned, domains, least);
   };
@@ -104,13 +176,11 @@ bool AddRisk(const Risk& risk, const NodesByDomain& domains, Findings& findings)
   const WhatIf::Exposure lost = exposure(1);
   const bool loses_data = !lost.chains.empty();
   if (loses_data) exposed = lost;
-  const std::string whom =
-      exposed.domains.size() > 3 ? "one " + risk.kind : absl::StrJoin(exposed.domains, " or ");
   FindingDraft draft =
       findings.Add(Finding::WARNING, "data-at-risk", subject,
                    absl::StrCat(loses_data ? subject + " would lose data"
                                            : "writes to " + subject + " would stop",
-                                " if ", whom, " were lost"));
+                                " if ", WhoseLoss(risk, exposed), " were lost"));
   draft
       .Because(!loses_data ? absl::StrCat("its minCopies is ", risk.needed,
                                           ", and fewer copies would remain")
@@ -139,12 +209,8 @@ Findings OfRisks(const WhatIf& what_if, const Findings& known) {
       });
     };
     if (planned.lineages == 0 || says({"too-few-hosts", "mirrors-share-fault-set"})) continue;
-    const AcceptedRisk accepted = metadata::AcceptedRiskOf(table, planned.needed);
-    // Whoever accepts the loss of a host has accepted that of its site.
-    if (accepted.host() || AddRisk({what_if, table, planned.needed, "host"}, hosts, findings)) {
-      continue;
-    }
-    if (accepted.site() || says({"mirrors-in-too-few-sites", "site-loss-stops-writes"})) continue;
+    if (AddRisk({what_if, table, planned.needed, "host"}, hosts, findings)) continue;
+    if (says({"mirrors-in-too-few-sites", "site-loss-stops-writes"})) continue;
     AddRisk({what_if, table, planned.needed, "site"}, sites, findings);
   }
   return findings;

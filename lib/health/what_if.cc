@@ -9,6 +9,7 @@
 #include "lib/metadata/leader/live/serving_group.h"
 #include "lib/metadata/state/chains/placing.h"
 #include "lib/metadata/state/cluster/sites.h"
+#include "lib/metadata/state/volumes/lines.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/model/cluster_level.h"
 
@@ -278,9 +279,18 @@ std::set<const Volume*> WhatIf::LosingLastGoodCopy(const Loss& loss) const {
   std::set<const Volume*> volumes;
   if (damage_.empty()) return volumes;
   const Topology after = After(loss, Copies::kCurrent);
+  std::vector<const Volume*> snapshots;
   for (const auto& [volume, others] : damage_) {
     const auto is_lost = [&after](uint32_t disk) { return after.lost_disks.test(disk); };
-    if (std::ranges::all_of(others, is_lost)) volumes.insert(volume);
+    if (!std::ranges::all_of(others, is_lost) || !volumes.insert(volume).second) continue;
+    if (volume->snapshot()) snapshots.push_back(volume);
+  }
+  // Their descendants read the block, unless they have overwritten it.
+  for (const Volume* snapshot : snapshots) {
+    for (const Use& use : UsesOf(state_.FindLine(snapshot->lineage())->table())) {
+      if (metadata::IsAncestor(state_.records(), *snapshot, *use.volume))
+        volumes.insert(use.volume);
+    }
   }
   return volumes;
 }

@@ -5,6 +5,7 @@ import itertools
 import os
 import subprocess
 import sys
+from collections.abc import Iterator
 
 INSIDE = "STORPOOL_CHAOS_INSIDE"
 OWN_NAMESPACES = ["unshare", "--user", "--map-root-user", "--net", "--mount"]
@@ -118,6 +119,20 @@ class Network:
         finally:
             ip(f"link set port{host.number} mtu 1500")
             ip("link set lan gso_max_segs 65535", host=host)
+
+    @staticmethod
+    @contextlib.contextmanager
+    def small_mtu_between(one: Host, other: Host) -> Iterator[None]:
+        """Meanwhile the path between the two silently drops full-sized packets."""
+        ip(f"link add name narrow type veth peer name narrow netns {other.holder.pid}", host=one)
+        try:
+            for here, there in ((one, other), (other, one)):
+                ip("link set narrow mtu 1000 gso_max_segs 1 up",
+                   f"route add {there.address} dev narrow src {here.address} mtu lock 1500 "
+                   "advmss 1460", host=here)
+            yield
+        finally:
+            ip("link delete narrow", host=one)
 
     @staticmethod
     def unplug(host):

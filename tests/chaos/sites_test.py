@@ -134,14 +134,17 @@ class TwoHostsTest(LoadedTest):
             self.run_all_rounds()
         else:
             self.lose(self.sites["a"], etcd="a")
-        self.assert_a_broken_link_to_the_witness_is_reported()
+        [follower], [witness] = self.sites["b"], self.sites[WITNESS]
+        self.assert_is_reported(self.net.small_mtu_between(follower.machine, witness.machine))
+        if ALL_ROUNDS:
+            self.assert_is_reported(self.cut([follower], [witness], both_ways=True))
 
-    def assert_a_broken_link_to_the_witness_is_reported(self):
+    def assert_is_reported(self, broken_link):
         def survives(text):
             return lambda: self.data("status")["survives"]["text"] == text
         self.place_leaders("a", "a")
         self.until("it survives any host", survives("any one host"))
-        with self.cut(self.sites["b"], self.sites[WITNESS], both_ways=True):
+        with broken_link:
             self.until("the link is named", lambda: "metadata-link" in dict(self.kinds()))
             self.until("the leader is needed",
                        survives(f"any one disk, but not host {self.sites['a'][0].name}"))

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <vector>
 
 #include "google/protobuf/text_format.h"
 #include "lib/api/testing/setup_fixture.h"
@@ -47,6 +48,9 @@ class LossesTest : public SetupTest {
     Settle();
     return status;
   }
+  absl::Status Clone(const std::string& text) {
+    return Call<VolumeCreateAnswer>(Parsed<VolumeCreateRequest>(text)).status();
+  }
   absl::StatusOr<WhatIfAnswer> WhatIf(const std::string& text) {
     return Call<WhatIfAnswer>(Parsed<WhatIfRequest>(text));
   }
@@ -55,6 +59,18 @@ class LossesTest : public SetupTest {
     const StatusAnswer status = Status();
     const auto found = std::ranges::find(status.findings(), "data-at-risk", &Finding::kind);
     return found == status.findings().end() ? "" : found->text();
+  }
+  // Both disks of the node cannot read the first block of the lineage.
+  void ReportDamage(uint32_t node, uint64_t lineage, uint32_t layer = 0) {
+    ToMetadata message;
+    for (const uint32_t disk : {100 * node + 1, 100 * node + 2}) {
+      DiskRoom& room = *message.mutable_heartbeat()->add_disks();
+      room = *cluster.leader().live().room(disk);
+      LostBlock& block = *room.mutable_scrub()->add_lost();
+      block.set_lineage(lineage);
+      block.set_layer(layer);
+    }
+    cluster.node(node).Say(message);
   }
 
   Quorum quorum_;
@@ -84,8 +100,7 @@ TEST_F(LossesTest, ASiteWithTheQuorumIsNotSurvived) {
 
 TEST_F(LossesTest, ABrokenLinkBetweenFollowersEndsFailover) {
   LayOut("---");
-  health::NoteUnreached(
-      "b", {"c:7488"}, [](const std::string&) { return true; }, quorum_.status);
+  health::NoteUnreached("b", {"c:7488"}, [](const std::string&) { return true; }, quorum_.status);
   health::AddOutlook(quorum_.status);
   EXPECT_THAT(Status().warnings(),
               testing::Contains("the link between b and c is broken: if a is lost, nothing can be "
@@ -97,8 +112,7 @@ TEST_F(LossesTest, ABrokenLinkBetweenFollowersEndsFailover) {
 
 TEST_F(LossesTest, NoNodeOfASiteThatIsCutOffIsCalledDead) {
   LayOut("xyzy");
-  health::NoteUnreached(
-      "b", {"a:7488"}, [](const std::string&) { return true; }, quorum_.status);
+  health::NoteUnreached("b", {"a:7488"}, [](const std::string&) { return true; }, quorum_.status);
   for (const uint32_t node : {2, 4}) cluster.node(node).Kill(/*refused=*/false);
   cluster.Run(Duration::Seconds(10));
   EXPECT_THAT(Status().reasons(), testing::Contains(HasSubstr("d is cut off")));
@@ -165,15 +179,9 @@ TEST_F(LossesTest, TheLastGoodCopyOfADamagedBlockCounts) {
   const uint64_t lineage = cluster.leader().state().FindVolume("v")->lineage();
   cluster.node(3).Kill(/*refused=*/true);
   cluster.Run(Duration::Seconds(5));
-  for (const int node : {1, 2}) {
+  for (const uint32_t node : {1, 2}) {
     EXPECT_TRUE(WhatIf("hosts: 'c'")->survives());
-    ToMetadata message;
-    for (const int disk : {100 * node + 1, 100 * node + 2}) {
-      DiskRoom& room = *message.mutable_heartbeat()->add_disks();
-      room = *cluster.leader().live().room(static_cast<uint32_t>(disk));
-      room.mutable_scrub()->add_lost()->set_lineage(lineage);
-    }
-    cluster.node(node).Say(message);
+    ReportDamage(node, lineage);
   }
   EXPECT_EQ(WhatIf("hosts: 'c'")->lose_data(), 1u);
   EXPECT_THAT(WhatIf("hosts: 'c'")->causes(), ElementsAre(HasSubstr("damaged")));
@@ -188,6 +196,59 @@ TEST_F(LossesTest, TheLastGoodCopyOfADamagedBlockCounts) {
   release.set_disk(last);
   EXPECT_THAT(std::string(Call<ChangeAnswer>(release).status().message()),
               HasSubstr("only good copy"));
+}
+
+TEST_F(LossesTest, TheLastGoodCopyStillCountsWhileItsHostIsBeingReplaced) {
+  LayOut("---");
+  const uint64_t lineage = cluster.state().FindVolume("v")->lineage();
+  ASSERT_EQ(Change<SettingsUpdateRequest>("settings {rebuild_delay_seconds: 5}"), absl::OkStatus());
+  cluster.node(3).Kill(/*refused=*/true);
+  quorum_.status.mutable_daemons(2)->set_runs(false);
+  quorum_.status.mutable_etcd(2)->set_answers(false);
+  Join("d", 2, /*syncs=*/false);
+  cluster.Run(Duration::Seconds(30));
+  for (const auto& [id, chain] : cluster.state().chains())
+    ASSERT_THAT(chain.desired(), testing::Each(testing::AllOf(testing::Ne(301), testing::Ne(302))));
+  for (const uint32_t node : {1, 2}) ReportDamage(node, lineage);
+  EXPECT_EQ(WhatIf("hosts: 'c'")->lose_data(), 1u);
+  EXPECT_EQ(WhatIf("hosts: 'd'")->lose_data(), 0u);
+  auto replace = Parsed<HostEnrollRequest>("name: 'e' address: 'e:7480' replaces: 'c' disks: 0");
+  replace.set_dry_run(true);
+  EXPECT_THAT(std::string(Call<HostEnrollAnswer>(replace).status().message()),
+              HasSubstr("to give that data up"));
+  replace.set_force(true);
+  EXPECT_EQ(Call<HostEnrollAnswer>(replace).status(), absl::OkStatus());
+}
+
+TEST_F(LossesTest, DamageInASnapshotCountsForWhatReadsIt) {
+  LayOut("---");
+  ASSERT_TRUE(cluster.CreateVolume("other", "default").ok());
+  ASSERT_TRUE(cluster.Snapshot({"v"}).ok());
+  Settle();
+  ASSERT_TRUE(Clone("name: 'k' parent: 's-v'").ok());
+  const Volume snapshot = *cluster.state().FindVolume("s-v");
+  for (const uint32_t node : {1, 2}) ReportDamage(node, snapshot.lineage(), snapshot.layer());
+  const WhatIfAnswer answer = WhatIf("hosts: 'c'").value();
+  std::vector<std::string> lost;
+  for (const auto& volume : answer.volumes())
+    if (volume.effect() == WhatIfAnswer::LOSES_DATA) lost.push_back(volume.name());
+  EXPECT_THAT(lost, testing::UnorderedElementsAre("v", "s-v", "k"));
+}
+
+TEST_F(LossesTest, AnAcceptedRiskDoesNotCoverClonesInOtherTemplates) {
+  LayOut("---");
+  ASSERT_EQ(Change<TemplateCreateRequest>("name: 'u' replication: 1 place_all: 'default'"),
+            absl::OkStatus());
+  ASSERT_TRUE(cluster.CreateVolume("w", "u").ok());
+  ASSERT_EQ(Change<RiskAcceptRequest>("template_name: 'u' host: true"), absl::OkStatus());
+  ASSERT_TRUE(cluster.Snapshot({"w"}).ok());
+  Settle();
+  EXPECT_EQ(Risk(), "");
+  ASSERT_EQ(Clone("name: 'k' parent: 's-w' template_name: 'default'"), absl::OkStatus());
+  EXPECT_THAT(Risk(), HasSubstr("k of template default would lose data"));
+  EXPECT_THAT(Status().DebugString(), HasSubstr("storpoolctl volume k rebase"));
+  ASSERT_EQ(Change<RiskAcceptRequest>("template_name: 'default' host: true"), absl::OkStatus());
+  EXPECT_EQ(Risk(), "");
 }
 
 TEST_F(LossesTest, AnExternalEtcdMemberMayRunOnAnyHost) {

@@ -15,6 +15,9 @@ constexpr Duration kAskEvery = Duration::Seconds(5);
 constexpr Duration kAskSoon = Duration::Seconds(1);  // in a state that usually passes quickly
 constexpr Duration kStatusTimeout = Duration::Seconds(3);
 constexpr uint64_t kDefaultQuotaBytes = uint64_t{2} << 30;  // members before 3.6 do not tell theirs
+// A path with an MTU mismatch passes only small packets, and so no entries of etcd's log. Each
+// question fills a jumbo frame.
+constexpr size_t kProbeBytes = 9 << 10;
 
 // One that refuses the question is there.
 bool IsAway(const grpc::Status& status) {
@@ -78,9 +81,11 @@ void EtcdHealth::CompareLogs() {
 
 void EtcdHealth::AskAll() {
   CompareLogs();
+  etcd::StatusRequest request;
+  request.mutable_padding()->resize(kProbeBytes);
   for (size_t i = 0; i < members_.size(); ++i) {
     questions_.Ask<etcd::StatusResponse>(
-        members_[i], "Maintenance/Status", etcd::StatusRequest(),
+        members_[i], "Maintenance/Status", request,
         [this, i](const grpc::Status& status, const etcd::StatusResponse& answer) {
           OnStatus(known_[i], status, answer);
         });
