@@ -56,8 +56,8 @@ def _variants(ctx, toolchain):
         flags = ["-fpch-instantiate-templates", "-Xclang", "-fno-pch-timestamp"]
         return {".gch/O0": flags + ["-O0"], ".gch/optimized": flags + ["-O1"]}
 
-    # The -O1 of tests needs a header of its own.
-    return {".gch/default": [], ".gch/O1": ["-O1"]}
+    # .bazelrc compiles tests with -O1, and gcc takes only a header of the same level.
+    return {".gch/default": ["-O1"] if ctx.attr.header == "precompiled_test.h" else []}
 
 def _compile(ctx, toolchain, header, suffix, flags):
     result = ctx.actions.declare_file(header.basename + suffix, sibling = header)

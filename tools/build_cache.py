@@ -17,7 +17,8 @@ import sys
 from pathlib import Path
 
 BAZELRC = Path(__file__).resolve().parent.parent / ".cache/bazelrc"
-TOOLCHAIN = ("g++*", "gcc*", "clang-[0-9]*", "binutils", "protobuf-compiler*", "*-dev")
+TOOLCHAIN = ("g++*", "gcc*", "clang-[0-9]*", "binutils", "protobuf-compiler*", "lib*-dev",
+             "*-cpp-dev", "nlohmann-*-dev")
 
 
 def installed_versions() -> dict[str, str]:
