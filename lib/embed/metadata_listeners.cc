@@ -90,9 +90,10 @@ MetadataListeners::MetadataListeners(const MetadataServerOptions& options, const
       control_(
           thread.reactor(), daemon.peer_router(),
           {authenticator_, [&daemon] { return daemon.state().cluster().locked(); }, refusals_}),
-      admin_(thread.reactor(), guarded_, authenticator_,
-             std::bind_front(&api::GuardedCommands::Screen, &guarded_),
-             [&daemon] { return daemon.addresses(); }),
+      admin_(
+          thread.reactor(), guarded_, authenticator_,
+          std::bind_front(&api::GuardedCommands::Screen, &guarded_),
+          [&daemon] { return daemon.addresses(); }, [&daemon] { return daemon.MayBeDeposed(); }),
       backups_(thread.reactor(), guarded_, authenticator_,
                std::bind_front(&api::GuardedCommands::Screen, &guarded_)) {
   guarded_.set_own_report([log = options.log] { return server::OwnReport(*log); });

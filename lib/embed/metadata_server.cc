@@ -1,7 +1,9 @@
 #include "lib/embed/metadata_server.h"
 
 #include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/unanswered.h"
@@ -19,6 +21,7 @@
 #include "lib/server/membership/join_support.h"
 #include "lib/server/membership/metadata_log.h"
 #include "lib/server/metadata_daemon/daemon.h"
+#include "lib/server/metadata_daemon/successor_search.h"
 #include "lib/server/process/headroom.h"
 #include "lib/server/process/program.h"
 #include "lib/server/process/reactor_thread.h"
@@ -134,7 +137,24 @@ class MetadataServer::Impl {
       is_given_up || leader == nullptr ? floating_->GiveUp() : floating_->Take();
     }
     daemon_->Tick();
+    SearchSuccessor();
     tick_->StartIn(kTickEvery);
+  }
+
+  void SearchSuccessor() {
+    if (!daemon_->MayBeDeposed()) return search_.reset();
+    if (!search_) search_.emplace(connect_, log_->group()->Status().term());
+    if (!search_->successor().empty()) return FollowLeader(search_->successor());
+    std::vector<std::string> others = daemon_->addresses();
+    std::erase(others, address());
+    search_->Ask(others);
+  }
+
+  void FollowLeader(const std::string& address) {
+    Say(address.empty() ? "no leader is known" : absl::StrCat(address, " leads"));
+    if (floating_ != nullptr) floating_->GiveUp();
+    daemon_->LeadElsewhere(address);
+    search_.reset();
   }
 
   absl::Status Identify(api::Admin::Self& self) {
@@ -183,7 +203,7 @@ class MetadataServer::Impl {
       key = rpc::Key::OfMember(keys_->keyring());
       key.says = "storpool_metadata";
     }
-    settings.elsewhere = [&reactor, key](const std::string& address) {
+    settings.elsewhere = connect_ = [&reactor, key](const std::string& address) {
       return std::make_unique<rpc::LeaderCommands>(reactor, address, key);
     };
     daemon_ = std::make_unique<server::Daemon>(reactor, store_->state(), log_->log(), *options_.log,
@@ -211,11 +231,7 @@ class MetadataServer::Impl {
           if (const absl::Status s = daemon_->LeadHere(term); !s.ok()) return OnFailure(s);
           if (floating_ != nullptr) floating_->Take();
         },
-        [this](const std::string& address) {
-          Say(address.empty() ? "no leader is known" : absl::StrCat(address, " leads"));
-          if (floating_ != nullptr) floating_->GiveUp();
-          daemon_->LeadElsewhere(address);
-        },
+        [this](const std::string& address) { FollowLeader(address); },
         [this](const absl::Status& why) { OnHalt(why); },
         [this](const std::string& leader_host) { return daemon_->ClaimToLead(leader_host); },
         [this](const std::string& host) { return daemon_ != nullptr && daemon_->IsWitness(host); }};
@@ -235,6 +251,7 @@ class MetadataServer::Impl {
 
   void DestroyParts() {
     tick_.reset();
+    search_.reset();
     floating_.reset();
     join_support_.reset();
     daemon_.reset();
@@ -254,6 +271,8 @@ class MetadataServer::Impl {
   std::unique_ptr<server::Daemon> daemon_;
   std::unique_ptr<env::FloatingAddress> floating_;
   std::unique_ptr<MetadataListeners> listeners_;
+  server::SuccessorSearch::Connect connect_;
+  std::optional<server::SuccessorSearch> search_;
   std::optional<env::Timer> tick_;
   int ticks_since_order_ = 0;
   bool is_given_up_ = false;  // then the floating address belongs to its successor

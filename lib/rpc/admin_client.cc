@@ -35,6 +35,9 @@ constexpr Duration kConnectLimitMin = Duration::Millis(100);
 constexpr std::chrono::seconds kResendTime{20};
 // A new leader refuses some commands until nodes and clients have reported to it.
 constexpr std::chrono::seconds kSettleTime{5};
+// For each other daemon, after an answer without a quorum. Most of them are down then.
+constexpr Duration kOtherLeaderConnectLimit = Duration::Millis(500);
+constexpr std::chrono::seconds kOtherLeaderTime{2};
 
 std::string NewRequestId() {
   env::PosixEntropy entropy;
@@ -135,12 +138,12 @@ std::vector<std::string> AdminClient::addresses() const {
 
 CallOutcome AdminClient::Send(const Message& request, Message& answer, TimeLimit limit) {
   const api::AdminMethod method = api::MethodOf(request);
+  if (method.is_query()) return Query(request, answer, limit);
   std::unique_ptr<Message> with_id;
   Sending sending = {[&](grpc::Channel& channel, grpc::ClientContext& context) {
     answer.Clear();
     return CallAdmin(channel, context, with_id != nullptr ? *with_id : request, answer);
   }};
-  if (method.is_query()) return Deliver(sending, limit);
   if (CallOutcome known = CheckKnowsFields(request, limit); !known.ok()) return known;
   const auto* field = request.GetDescriptor()->FindFieldByName("request_id");
   const uint32_t wanted = field != nullptr ? model::kRequestIdFieldLevel : model::kRequestIdsLevel;
@@ -161,6 +164,32 @@ CallOutcome AdminClient::Send(const Message& request, Message& answer, TimeLimit
     with_id->GetReflection()->SetString(with_id.get(), field, NewRequestId());
   }
   return Deliver(sending, limit);
+}
+
+// A leader without a quorum answers too, which is right only if no other daemon leads.
+CallOutcome AdminClient::Query(const Message& request, Message& answer, TimeLimit limit) {
+  bool is_confirmed = true;
+  Message* into = &answer;
+  const Sending sending = {[&](grpc::Channel& channel, grpc::ClientContext& context) {
+    into->Clear();
+    grpc::Status status = CallAdmin(channel, context, request, *into);
+    is_confirmed = HeaderOf(context.GetServerTrailingMetadata(), kUnconfirmedHeader).empty();
+    return status;
+  }};
+  CallOutcome first = Deliver(sending, limit);
+  if (!first.is_answer || is_confirmed) return first;
+  const std::unique_ptr<Message> other(answer.New());
+  into = other.get();
+  for (const std::string& address : addresses()) {
+    if (address == first.address) continue;
+    const Deadline end =
+        std::min(limit.deadline.value_or(Deadline::max()), steady_clock::now() + kOtherLeaderTime);
+    CallOutcome outcome = TryAt(address, sending, kOtherLeaderConnectLimit, {end});
+    if (!(outcome.ok() || outcome.code == absl::StatusCode::kNotFound) || !is_confirmed) continue;
+    answer.CopyFrom(*other);
+    return outcome;
+  }
+  return first;
 }
 
 CallOutcome AdminClient::SendBackup(const OnPiece& on_piece, TimeLimit limit) {

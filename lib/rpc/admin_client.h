@@ -128,6 +128,7 @@ class AdminClient {
 
   struct Progress;
 
+  CallOutcome Query(const Message& request, Message& answer, TimeLimit limit);
   CallOutcome CheckKnowsFields(const Message& request, TimeLimit limit);
   CallOutcome Deliver(const Sending& sending, TimeLimit limit);
   CallOutcome TryAt(const std::string& address, const Sending& sending, Duration connect_limit,

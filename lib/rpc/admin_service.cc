@@ -79,12 +79,14 @@ metadata::Caller CallerOf(const UnaryCall& call, const Authenticator& authentica
 }
 
 AdminService::AdminService(env::Reactor& reactor, api::Commands& commands,
-                           const Authenticator& authenticator, Screen screen, Addresses addresses)
+                           const Authenticator& authenticator, Screen screen, Addresses addresses,
+                           MayBeDeposed may_be_deposed)
     : reactor_(reactor),
       commands_(commands),
       authenticator_(authenticator),
       screen_(std::move(screen)),
-      addresses_(std::move(addresses)) {
+      addresses_(std::move(addresses)),
+      may_be_deposed_(std::move(may_be_deposed)) {
   struct Method {
     const char* path;
     const Message& request;
@@ -125,6 +127,8 @@ void AdminService::Run(UnaryCall& call, Message& request, const std::shared_ptr<
       SetGeneration(call.context(), commands_.generation());
     }
     authenticator_.ShowWay(status, call.context());
+    if (may_be_deposed_ && may_be_deposed_())
+      call.context().AddTrailingMetadata(kUnconfirmedHeader, "1");
     if (!status.ok()) return call.Finish(ToGrpc(status));
     const std::string addresses = addresses_ && !passed ? absl::StrJoin(addresses_(), " ") : "";
     if (!addresses.empty()) call.context().AddTrailingMetadata(kAddressesHeader, addresses);

@@ -28,9 +28,13 @@ class AdminService final : public UnaryService {
   // Of all metadata daemons; called on the reactor.
   using Addresses = std::function<std::vector<std::string>()>;
 
+  // Whether another daemon may lead, unknown to this one; called on the reactor.
+  using MayBeDeposed = std::function<bool()>;
+
   // All outlive the gRPC server that this service is registered with.
   AdminService(env::Reactor& reactor, api::Commands& commands, const Authenticator& authenticator,
-               Screen screen = nullptr, Addresses addresses = nullptr);
+               Screen screen = nullptr, Addresses addresses = nullptr,
+               MayBeDeposed may_be_deposed = nullptr);
 
  private:
   // On the reactor. `request` and `answer` are empty ones.
@@ -47,6 +51,7 @@ class AdminService final : public UnaryService {
   const Authenticator& authenticator_;
   const Screen screen_;
   const Addresses addresses_;
+  const MayBeDeposed may_be_deposed_;
   CallBudget budget_;
 };
 

@@ -17,6 +17,8 @@ inline constexpr char kClusterHeader[] = "storpool-cluster-bin";
 inline constexpr char kClusterFileHeader[] = "storpool-cluster-file-bin";
 // After an answer of one of several metadata daemons: all their addresses, separated by spaces.
 inline constexpr char kAddressesHeader[] = "storpool-addresses-bin";
+// After an answer of a leader that has no quorum: another one may know better.
+inline constexpr char kUnconfirmedHeader[] = "storpool-unconfirmed";
 // The same for every attempt at one change (lib/api/repeats.h).
 inline constexpr char kRequestIdHeader[] = "storpool-request-id";
 

@@ -135,6 +135,17 @@ class Network:
             ip("link delete narrow", host=one)
 
     @staticmethod
+    @contextlib.contextmanager
+    def ports_blocked(host: Host, ports: str) -> Iterator[None]:
+        """Meanwhile it sends nothing to other hosts from or to the ports "FIRST-LAST"."""
+        rules = [f"ipproto tcp {end} {ports} blackhole" for end in ("sport", "dport")]
+        ip(*(f"rule add {rule}" for rule in rules), host=host)
+        try:
+            yield
+        finally:
+            ip(*(f"rule delete {rule}" for rule in rules), host=host)
+
+    @staticmethod
     def unplug(host):
         """From now on it reaches nobody, and nobody reaches it, this process neither."""
         ip(f"link set port{host.number} down")

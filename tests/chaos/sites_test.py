@@ -5,6 +5,7 @@ leader in each site. The metadata leader is in site a; the sites are alike, so t
 """
 import itertools
 import os
+import pathlib
 import signal
 import time
 import unittest
@@ -138,6 +139,23 @@ class TwoHostsTest(LoadedTest):
         self.assert_is_reported(self.net.small_mtu_between(follower.machine, witness.machine))
         if ALL_ROUNDS:
             self.assert_is_reported(self.cut([follower], [witness], both_ways=True))
+
+    def test_a_leader_that_is_cut_off_does_not_speak_for_the_cluster(self):
+        self.lay_out("two hosts")
+        [first], [second], witness = self.sites["a"], self.sites["b"], self.sites[WITNESS]
+        self.await_calm()
+        self.place_leaders("a", "b")
+        with self.cut([first], [second, *witness], both_ways=True):
+            self.until("a change is made", lambda: self.tries(
+                "volume new create size 1M", second).returncode == 0)
+            self.assertEqual([one["name"] for one in self.data("volume list", first)], ["new"])
+        self.await_healthy()
+        self.place_leaders("a", "b")
+        log = pathlib.Path(first.directory, "storpool_metadata.log")
+        before = len(log.read_text())
+        with self.net.ports_blocked(first.machine, f"{self.port + 8}-{self.port + 9}"):
+            self.until("it follows the new leader",
+                       lambda: f"{second.ip}:{self.port} leads" in log.read_text()[before:])
 
     def assert_is_reported(self, broken_link):
         def survives(text):

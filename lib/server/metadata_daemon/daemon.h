@@ -64,6 +64,8 @@ class Daemon {
   void Tick();
   // Empty for a daemon with a log of its own.
   const std::vector<std::string>& addresses() const { return addresses_; }
+  // It leads, but has not reached the log for so long that another one may have taken over.
+  bool MayBeDeposed() const { return led_ != nullptr && log_.MayBeDeposed(); }
   bool IsOrderedToStop() const;
   bool IsHostLeaving() const;
   bool IsWitness(const std::string& host) const;
