@@ -43,9 +43,12 @@ Version LowestBaseOf(const SyncSource& source) {
 // A chunk with base nothing is an uncertain one (4.19). It gets all holes, since stores keep them.
 bool IsBelowHorizon(const ReplicaState& s, const SyncSource& source) {
   if (source.base == Version()) return false;
-  return source.base < s.horizon || std::ranges::any_of(source.chunk_bases, [&](const auto& chunk) {
-           return chunk.second != Version() && chunk.second < s.horizon;
-         });
+  return source.base < s.horizon ||
+         std::ranges::any_of(
+             source.chunk_bases,
+             [&](const auto& chunk) {
+               return chunk.second != Version() && chunk.second < s.horizon;
+             });
 }
 
 // The store reads for it: what there is to scan, or a step of it.
@@ -73,12 +76,15 @@ void EndPass(ReplicaState& s, SyncSource& source, Instant now, Effects& out) {
   }
   source.rescan_delay = std::clamp(source.rescan_delay * 2, kRescanFirst, kRescanMax);
   source.rescan_at = now + source.rescan_delay;
-  out.Add(AlarmAbout(
-      s.chain, source.target,
-      "cannot be resynced to the end: " + source.lost +
-          " is damaged here and no other mirror has it (" +
-          std::to_string(source.unfinished.size()) +
-          " chunks have such blocks); overwrite it, or bring back a mirror that has it"));
+  Alarm alarm =
+      AlarmAbout(s.chain, source.target,
+                 "cannot be resynced to the end: " + source.lost +
+                     " is damaged here and no other mirror has it (" +
+                     std::to_string(source.unfinished.size()) +
+                     " chunks have such blocks); overwrite it, or bring back a mirror that has it");
+  const DamagedBlock& last = source.walk.lost;
+  alarm.lost = {source.unfinished.back().chunk, last.layer, last.block, last.version};
+  out.Add(std::move(alarm));
 }
 
 // The next step of the scan, as far as the target's acknowledgements allow.

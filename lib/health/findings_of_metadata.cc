@@ -54,9 +54,12 @@ void AddMissingVotes(const MetadataStatusAnswer& status, Findings& findings) {
   for (const MetadataStatusAnswer::Daemon& daemon : status.daemons()) {
     std::string why = WhyNoVote(status, daemon);
     if (why.empty()) continue;
-    causes.push_back(std::move(why));
     const std::string machine = "metadata daemon " + daemon.address();
-    if (has_cut && is_well(daemon)) {
+    const bool is_cut_off = std::ranges::any_of(status.findings(), [&](const Finding& finding) {
+      return finding.kind() == "metadata-link" && finding.subject() == machine;
+    });
+    causes.push_back(is_cut_off ? DaemonAt(daemon) + " is cut off from etcd" : std::move(why));
+    if (is_cut_off || (has_cut && is_well(daemon))) {
       draft.Remedy("fix the network between the metadata hosts", {Do::REPAIR_NETWORK}, machine);
       if (daemon.leads() || !daemon.unreached().empty()) continue;
     }

@@ -404,10 +404,12 @@ void WhatIf::AddCutOffHosts(const Loss& loss, const std::vector<Outcome>& outcom
     for (const uint32_t client : info.clients()) {
       if (after.clients.contains(client)) misses |= after.clients.at(client).misses;
     }
+    // A host that the leader does not hear cannot report which other links it lacks.
+    const bool is_unheard = (own & after.up & ~TopologyWith(Copies::kCurrent).up) != 0;
     const auto is_left_out = [&](const Outcome& outcome) {
       const NodeSet needed =
           answer.metadata_continues() && !is_unsettled ? outcome.needed : after.up;
-      return (misses & needed) != 0 || beyond.contains(outcome.leader) ||
+      return is_unheard || (misses & needed) != 0 || beyond.contains(outcome.leader) ||
              (own & outcome.unheard) != 0;
     };
     if (std::ranges::any_of(outcomes, is_left_out)) answer.add_cut_off_hosts(name);

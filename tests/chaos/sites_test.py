@@ -156,6 +156,8 @@ class TwoHostsTest(LoadedTest):
         with self.net.ports_blocked(first.machine, f"{self.port + 8}-{self.port + 9}"):
             self.until("it follows the new leader",
                        lambda: f"{second.ip}:{self.port} leads" in log.read_text()[before:])
+            self.until("it is not called dead", lambda: "is cut off from etcd" in self.tries(
+                "explain").stdout)
 
     def assert_is_reported(self, broken_link):
         def survives(text):

@@ -77,6 +77,10 @@ TEST_P(LossesTest, LossesDoWhatWasSaid) {
   EXPECT_GE(std::min(all.promises, all.alarms), seeds.size());
 }
 
+TEST(LossRegressionTest, AHostThatIsCutOffMayLackOtherLinksToo) {
+  EXPECT_EQ(RunLosses(7010825, {}, /*verbose=*/false).status(), absl::OkStatus());
+}
+
 INSTANTIATE_TEST_SUITE_P(Parts, LossesTest, testing::Range<uint64_t>(0, kParts));
 
 }  // namespace

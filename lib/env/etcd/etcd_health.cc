@@ -13,6 +13,7 @@ namespace {
 
 constexpr Duration kAskEvery = Duration::Seconds(5);
 constexpr Duration kAskSoon = Duration::Seconds(1);  // in a state that usually passes quickly
+constexpr Duration kProbeEvery = Duration::Millis(500);
 constexpr Duration kStatusTimeout = Duration::Seconds(3);
 constexpr uint64_t kDefaultQuotaBytes = uint64_t{2} << 30;  // members before 3.6 do not tell theirs
 // A path with an MTU mismatch passes only small packets, and so no entries of etcd's log. Each
@@ -64,6 +65,7 @@ EtcdHealth::EtcdHealth(Reactor& reactor, EtcdOptions options, std::vector<EtcdMe
       ask_(reactor, [this] { AskAll(); }) {
   for (size_t i = 0; i < members_.size(); ++i) known_[i].health.address = members_[i].address;
   AskAll();
+  if (options_.probes_peer_ports) ProbeAll();
 }
 
 EtcdHealth::~EtcdHealth() = default;
@@ -94,9 +96,15 @@ void EtcdHealth::AskAll() {
         [this](const grpc::Status& status, const etcd::MemberListResponse& answer) {
           if (status.ok()) OnMemberList(answer);
         });
-    if (known_[i].peer_port) known_[i].peer_port->Try();
   }
   ask_.StartIn(kAskEvery);
+}
+
+void EtcdHealth::ProbeAll() {
+  for (Known& member : known_) {
+    if (member.peer_port) member.peer_port->Try();
+  }
+  probe_.StartIn(kProbeEvery);
 }
 
 void EtcdHealth::OnStatus(Known& member, const grpc::Status& status,
@@ -144,7 +152,8 @@ std::vector<EtcdMemberHealth> EtcdHealth::members() const {
     if (!known.asked) return {};
     result.push_back(known.health);
     if (!known.peer_port) continue;
-    result.back().peer_port_is_blocked = known.peer_port->is_blocked();
+    result.back().peer_port_is_blocked =
+        known.peer_port->is_blocked() || known.peer_port->loses_packets();
     result.back().round_trip = known.peer_port->round_trip();
   }
   return result;

@@ -31,7 +31,7 @@ struct EtcdMemberHealth {
   std::string address;  // as in EtcdOptions
   std::string name;     // empty until some member has told it
   bool answers = false;
-  bool peer_port_is_blocked = false;  // from here, although it answers
+  bool peer_port_is_blocked = false;  // from here, or it loses packets, although it answers
   Duration round_trip;                // to its peer port; zero: unknown
   Instant answers_since;
   bool leads = false;
@@ -82,6 +82,7 @@ class EtcdHealth {
 
   EtcdHealth(Reactor& reactor, EtcdOptions options, std::vector<EtcdMember> members);
   void AskAll();
+  void ProbeAll();
   void CompareLogs();
   void OnStatus(Known& member, const grpc::Status& status, const etcd::StatusResponse& answer);
   void OnMemberList(const etcd::MemberListResponse& answer);
@@ -92,6 +93,7 @@ class EtcdHealth {
   std::vector<Known> known_;  // one for each member
   EtcdQuestions questions_;
   Timer ask_;
+  Timer probe_{reactor_, [this] { ProbeAll(); }};
 };
 
 }  // namespace storpool::env

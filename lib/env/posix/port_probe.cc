@@ -15,6 +15,8 @@ namespace {
 
 // Well below the 200 ms for which the kernel holds back the last packet of the handshake.
 constexpr Duration kLookAtSocket = Duration::Millis(20);
+// The server sends its answer again after a second.
+constexpr Duration kAnswerIsRepeated = Duration::Millis(900);
 
 }  // namespace
 
@@ -53,6 +55,10 @@ void PortProbe::End(bool is_blocked) {
   if (socket_ && !is_blocked) getsockopt(socket_->fd(), IPPROTO_TCP, TCP_INFO, &info, &size);
   std::ranges::rotate(round_trips_, round_trips_.begin() + 1);
   round_trips_.back() = Duration::Nanos(int64_t{info.tcpi_rtt} * 1000);
+  if (!is_blocked) {
+    were_repeated_ <<= 1;
+    were_repeated_[0] = info.tcpi_total_retrans > 0 || round_trips_.back() >= kAnswerIsRepeated;
+  }
   socket_.reset();
 }
 

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bitset>
 #include <optional>
 #include <string>
 
@@ -24,6 +25,9 @@ class PortProbe {
   bool is_trying() const { return look_.active(); }
   // By the last attempt that has ended.
   bool is_blocked() const { return is_blocked_; }
+  // Four of the last 32 handshakes that succeeded needed a second try, as with some 7 % of loss in
+  // each direction. An outage adds one at most.
+  bool loses_packets() const { return were_repeated_.count() >= 4; }
   // The least of the last three handshakes, as the kernel timed them; zero before there were three.
   Duration round_trip() const { return std::ranges::min(round_trips_); }
 
@@ -38,6 +42,7 @@ class PortProbe {
   Instant deadline_;
   bool is_blocked_ = false;
   std::array<Duration, 3> round_trips_ = {};
+  std::bitset<32> were_repeated_;
   Timer look_;
 };
 

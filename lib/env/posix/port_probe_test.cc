@@ -33,6 +33,33 @@ TEST(PortProbeTest, FollowsThePortAndLeavesNoConnectionToAccept) {
   const SocketAddress at = SocketAddress::Local(server.fd());
   ASSERT_EQ(connect(waiting.fd(), at.raw(), at.size_bytes), 0);
   EXPECT_TRUE(is_blocked());
+  EXPECT_FALSE(probe.loses_packets());
+}
+
+TEST(PortProbeTest, RepeatedHandshakesShowLossUntilTheyHavePassed) {
+  PosixReactor reactor;
+  const Descriptor server(socket(AF_INET, SOCK_STREAM, 0));
+  const SocketAddress any = *SocketAddress::Parse("127.0.0.1:0");
+  ASSERT_EQ(bind(server.fd(), any.raw(), any.size_bytes), 0);
+  ASSERT_EQ(listen(server.fd(), 0), 0);
+  const SocketAddress at = SocketAddress::Local(server.fd());
+  PortProbe probe(reactor, at.ToString(), Duration::Seconds(20));
+  const auto has_ended = [&] { return !probe.is_trying(); };
+  for (int i = 0; i < 4; ++i) {
+    EXPECT_FALSE(probe.loses_packets());
+    // The full queue drops the first packet of the probe.
+    const Descriptor waiting(socket(AF_INET, SOCK_STREAM, 0));
+    ASSERT_EQ(connect(waiting.fd(), at.raw(), at.size_bytes), 0);
+    probe.Try();
+    const Descriptor accepted(accept(server.fd(), nullptr, nullptr));
+    ASSERT_TRUE(reactor.RunUntil(has_ended, Duration::Seconds(30)));
+  }
+  for (int i = 0; i < 29; ++i) {
+    EXPECT_TRUE(probe.loses_packets());
+    probe.Try();
+    ASSERT_TRUE(reactor.RunUntil(has_ended, Duration::Seconds(30)));
+  }
+  EXPECT_FALSE(probe.loses_packets());
 }
 
 }  // namespace

@@ -144,6 +144,21 @@ TEST_F(ScrubberTest, ALastCopyStaysInWhileItsDriveRetriesASector) {
   EXPECT_EQ(client->Write(1, 11, data), wire::Result::kOk);
 }
 
+TEST_F(ScrubberTest, ABlockThatOnlyAResyncFindsLostIsListed) {
+  ASSERT_TRUE(cluster.node(2).Stop().ok());
+  ASSERT_TRUE(cluster.NameAndOpen({1}));
+  const std::vector<uint8_t> later = Bytes(2);
+  ASSERT_EQ(client->Write(1, 11, later), wire::Result::kOk);
+  cluster.RunFor(Duration::Seconds(1));
+  Damage(1, later);
+  cluster.answers_for_line = true;
+  ASSERT_TRUE(cluster.node(2).Start().ok());
+  cluster.RunFor(Duration::Millis(100));
+  ASSERT_TRUE(cluster.NameAndOpen({1}, {2}));
+  ASSERT_TRUE(cluster.RunUntil(Duration::Seconds(60), [&] { return Said(1).lost_size() == 1; }));
+  EXPECT_EQ(Said(1).lost(0).offset_bytes(), 11 * kBlockBytes);
+}
+
 TEST_F(ScrubberTest, WhatAllHaveLostIsToldUntilItIsWrittenOver) {
   for (const uint16_t disk : {1, 2, 3}) Damage(disk);
   cluster.answers_for_line = true;

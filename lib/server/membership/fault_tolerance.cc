@@ -20,7 +20,13 @@ using remedy::Do;
 using Daemon = MetadataStatusAnswer::Daemon;
 using Member = MetadataStatusAnswer::EtcdMember;
 
-void AddDaemonWarnings(MetadataStatusAnswer& answer) {
+// The member of a daemon that hangs goes on voting.
+bool HasVotingMember(const MetadataStatusAnswer& answer, const Daemon& daemon) {
+  const auto member = std::ranges::find(answer.etcd(), daemon.name(), &Member::name);
+  return member != answer.etcd().end() && health::Votes(*member);
+}
+
+void AddDaemonWarnings(MetadataStatusAnswer& answer, const std::set<std::string>& listening) {
   constexpr char kSeeLog[] = "fix the cause that {} shows";
   const remedy::Step restart(Do::RESTART, {remedy::kMetadata}),
       log(Do::READ_LOG, {remedy::kMetadata});
@@ -28,8 +34,20 @@ void AddDaemonWarnings(MetadataStatusAnswer& answer) {
   for (const Daemon& daemon : answer.daemons()) {
     const std::string& at = daemon.address();
     const std::string which = health::DaemonAt(daemon);
-    if (!daemon.runs()) {
-      down = at;
+    if (!daemon.runs()) down = at;
+    if (!daemon.runs() && listening.contains(at) && !HasVotingMember(answer, daemon)) {
+      AddWarning(
+          {.text = which + " is cut off from etcd: check the network, then its log",
+           .cause = "its port accepts connections, but it does not write to etcd",
+           .ends = "it reaches etcd again",
+           .remedy = "fix the network to the etcd ports (firewall, routes, MTU, cables)",
+           .steps = {Do::REPAIR_NETWORK},
+           .daemon = at,
+           .kind = "metadata-link",
+           .subject = "metadata daemon " + at,
+           .other_remedies = {remedy::Make(kSeeLog, {log, restart}, "metadata daemon " + at)}},
+          answer);
+    } else if (!daemon.runs()) {
       const std::string removal = daemon.witness()
                                       ? absl::StrCat("host ", daemon.host(), " remove force")
                                       : "metadata remove " + daemon.name();
@@ -144,9 +162,9 @@ void AddEtcdWarnings(MetadataStatusAnswer& answer) {
 
 }  // namespace
 
-void AddFaultTolerance(MetadataStatusAnswer& answer) {
+void AddFaultTolerance(MetadataStatusAnswer& answer, const std::set<std::string>& listening) {
   health::AddOutlook(answer);
-  AddDaemonWarnings(answer);
+  AddDaemonWarnings(answer, listening);
   AddEtcdWarnings(answer);
   if (answer.warnings().empty() && answer.etcd_is_own() && !answer.stands_still() &&
       std::ranges::none_of(answer.daemons(), &Daemon::restarts_member) &&

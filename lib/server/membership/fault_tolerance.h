@@ -2,6 +2,7 @@
 // what the operator should do first. Pure.
 #pragma once
 
+#include <set>
 #include <string>
 
 #include "lib/base/types.h"
@@ -10,7 +11,8 @@
 namespace storpool::server {
 
 // Fills `outlook`, `stands_still` and `warnings` from the daemons and members in `answer`.
-void AddFaultTolerance(MetadataStatusAnswer& answer);
+// `listening`: the addresses of daemons that are missing from the log, but accept connections.
+void AddFaultTolerance(MetadataStatusAnswer& answer, const std::set<std::string>& listening = {});
 // `round_trip`: from the leader to the etcd member of the daemon with this name.
 void AddRoundTripWarning(const std::string& name, Duration round_trip,
                          MetadataStatusAnswer& answer);

@@ -54,6 +54,20 @@ TEST_F(FaultToleranceTest, SaysHowManyMayBeLost) {
   EXPECT_FALSE(status_.stands_still());
 }
 
+TEST_F(FaultToleranceTest, ADaemonThatListensIsCutOffUnlessItHangs) {
+  status_.mutable_daemons(2)->set_runs(false);
+  status_.mutable_etcd(2)->set_name("name-c");
+  const auto first_warning = [this](const std::set<std::string>& listening) {
+    MetadataStatusAnswer status = status_;
+    AddFaultTolerance(status, listening);
+    return status.warnings(0);
+  };
+  EXPECT_TRUE(first_warning({"c:7480"}).contains("c:7480 is down"));
+  status_.mutable_etcd(2)->set_answers(false);
+  EXPECT_TRUE(first_warning({"c:7480"}).contains("c:7480 is cut off"));
+  EXPECT_TRUE(first_warning({}).contains("c:7480 is down"));
+}
+
 TEST_F(FaultToleranceTest, WarnsOfALongRoundTripToAMember) {
   AddRoundTripWarning("name-b", Duration::Millis(50), status_);
   EXPECT_EQ(status_.findings_size(), 0);

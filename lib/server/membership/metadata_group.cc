@@ -1,6 +1,7 @@
 #include "lib/server/membership/metadata_group.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "lib/control/security_report.h"
@@ -16,6 +17,7 @@ namespace {
 
 constexpr Duration kTryAgain = Duration::Millis(200);
 constexpr Duration kTryFor = Duration::Seconds(8);
+constexpr Duration kProbeEvery = Duration::Millis(500), kProbeTimeout = Duration::Seconds(2);
 // Until then, what others say of a member may be from before it started.
 constexpr Duration kReportsCatchUp = Duration::Seconds(15);
 // An election takes two round trips, and is given up after 500 ms or more.
@@ -81,11 +83,26 @@ MetadataStatusAnswer EtcdMetadataGroup::Status() const {
                           answer);
   }
   NotePlannedRestart(answer);
-  AddFaultTolerance(answer);
+  std::set<std::string> listening;
+  for (const auto& [address, probe] : missing_) {
+    if (probe.round_trip() > Duration()) listening.insert(address);
+  }
+  AddFaultTolerance(answer, listening);
   for (const env::EtcdMemberHealth& member : etcd_->members()) {
     AddRoundTripWarning(member.name, member.round_trip, answer);
   }
   return answer;
+}
+
+void EtcdMetadataGroup::ProbeMissingDaemons() {
+  std::set<std::string> addresses;
+  for (const shared_log::Roster::Daemon& daemon : log_.daemons()) {
+    if (!daemon.runs && !daemon.own) addresses.insert(daemon.address);
+  }
+  std::erase_if(missing_, [&](const auto& one) { return !addresses.contains(one.first); });
+  for (const std::string& address : addresses)
+    missing_.try_emplace(address, reactor_, address, kProbeTimeout).first->second.Try();
+  probe_.StartIn(kProbeEvery);
 }
 
 void EtcdMetadataGroup::AddMember(const env::EtcdMemberHealth& member,

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -11,6 +12,7 @@
 #include "lib/env/entropy.h"
 #include "lib/env/etcd/etcd_health.h"
 #include "lib/env/etcd/etcd_supervisor.h"
+#include "lib/env/posix/port_probe.h"
 #include "lib/env/reactor.h"
 #include "lib/metadata/shared_log/shared_log.h"
 #include "lib/server/membership/ticket.h"
@@ -31,7 +33,9 @@ class EtcdMetadataGroup final : public api::MetadataGroup {
         keyring_(keyring),
         folder_(std::move(folder)),
         welcome_(std::move(welcome)),
-        again_(reactor, [this] { Continue(); }) {}
+        again_(reactor, [this] { Continue(); }) {
+    probe_.StartIn(Duration());
+  }
 
   void Identify(std::string host, uint64_t process) {
     host_ = std::move(host);
@@ -70,6 +74,7 @@ class EtcdMetadataGroup final : public api::MetadataGroup {
   };
   void AddMember(const env::EtcdMemberHealth& member, MetadataStatusAnswer& answer) const;
   void NotePlannedRestart(MetadataStatusAnswer& answer) const;
+  void ProbeMissingDaemons();
   Tickets& ValidTickets();
   void Continue();
   void OnStep(const absl::Status& status);
@@ -91,6 +96,8 @@ class EtcdMetadataGroup final : public api::MetadataGroup {
   uint64_t retirements_ = 0;  // of the keyring, when `tickets_` was last used
   Removal removal_;           // the one that is under way; without `done`: none is
   env::Timer again_;
+  std::map<std::string, env::PortProbe> missing_;  // by address
+  env::Timer probe_{reactor_, [this] { ProbeMissingDaemons(); }};
 };
 
 }  // namespace storpool::server
