@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/env/posix/steady_wait.h"
+
 namespace storpool::capi {
 
 // A volume may have been renamed while it is open, and another one may have its name by now. Of one
@@ -21,7 +23,7 @@ std::optional<Uses::Ref> Uses::Begin(const std::string& name, Deadline deadline)
   std::unique_lock lock(mutex_);
   const Use use = {name, ""};
   const auto is_free = [&] { return !HasOneOf(leaving_, use); };
-  if (!left_.wait_until(lock, deadline, is_free)) return std::nullopt;
+  if (!env::WaitUntil(left_, lock, deadline, is_free)) return std::nullopt;
   return uses_.insert(uses_.end(), use);
 }
 

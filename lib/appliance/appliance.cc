@@ -12,6 +12,7 @@
 #include "lib/base/size.h"
 #include "lib/chunkstore/shared_budget.h"
 #include "lib/env/posix/posix_entropy.h"
+#include "lib/env/posix/steady_wait.h"
 #include "lib/server/membership/standby.h"
 
 namespace storpool::appliance {
@@ -155,7 +156,7 @@ void Appliance::Fail(const absl::Status& why) {
 
 absl::Status Appliance::AwaitFailure(std::chrono::steady_clock::time_point deadline) {
   std::unique_lock lock(mutex_);
-  failed_.wait_until(lock, deadline, [this] { return !failure_.ok(); });
+  env::WaitUntil(failed_, lock, deadline, [this] { return !failure_.ok(); });
   return failure_;
 }
 

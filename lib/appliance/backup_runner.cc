@@ -15,6 +15,7 @@
 #include "lib/embed/bridge/bridge_server.h"
 #include "lib/env/posix/durable_file.h"
 #include "lib/env/posix/posix_entropy.h"
+#include "lib/env/posix/steady_wait.h"
 #include "lib/host/layout.h"
 #include "lib/model/names.h"
 #include "lib/server/metadata_store/metadata_folder.h"
@@ -62,7 +63,7 @@ void BackupRunner::Run(embed::ClientServerOptions client, const std::string& loc
     }
     std::unique_lock lock(mutex_);
     is_refused_ = false;
-    if (changed_.wait_for(lock, kBridgeRestartPause, [this] { return is_closing_; })) return;
+    if (env::WaitFor(changed_, lock, kBridgeRestartPause, [this] { return is_closing_; })) return;
   }
 }
 

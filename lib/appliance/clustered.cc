@@ -14,6 +14,7 @@
 #include "lib/base/limits.h"
 #include "lib/embed/disks/disk_key.h"
 #include "lib/embed/option_checks.h"
+#include "lib/env/posix/steady_wait.h"
 #include "lib/host/activation.h"
 #include "lib/host/continuation.h"
 #include "lib/host/disks.h"
@@ -193,7 +194,7 @@ class Clustered final : public Appliance, private host::HostDaemons {
     const auto is_closing = [this] { return is_closing_; };
     const auto pause = [&](Duration time) {
       std::unique_lock lock(closing_mutex_);
-      return !closing_.wait_for(lock, std::chrono::nanoseconds(time.nanos()), is_closing);
+      return !env::WaitFor(closing_, lock, std::chrono::nanoseconds(time.nanos()), is_closing);
     };
     options.folder = layout_.metadata();
     options.listen = config_.address;

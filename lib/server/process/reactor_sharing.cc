@@ -3,6 +3,8 @@
 #include <chrono>
 #include <utility>
 
+#include "lib/env/posix/steady_wait.h"
+
 namespace storpool::server {
 namespace {
 
@@ -16,8 +18,8 @@ constexpr std::chrono::milliseconds kTryAgain{1};
 void ReactorSharing::Serve() {
   std::unique_lock lock(mutex_);
   while (!is_stopping_) {
-    changed_.wait_for(lock, reactor_.has_posted() ? kTryAgain : kIdleTurnEvery,
-                      [this] { return std::exchange(has_news_, false); });
+    env::WaitFor(changed_, lock, reactor_.has_posted() ? kTryAgain : kIdleTurnEvery,
+                 [this] { return std::exchange(has_news_, false); });
     lock.unlock();
     TryRun([this] { reactor_.Drive(Duration(), [] { return false; }); });
     lock.lock();
