@@ -21,7 +21,7 @@ constexpr char kPayload[] = "storpool.ApiError";
 
 absl::Status FromApiError(const ApiError& error, absl::StatusCode code) {
   absl::Status status(code, error.descr());
-  status.SetPayload(kPayload, absl::Cord(absl::string_view(error.SerializeAsString())));
+  status.SetPayload(kPayload, absl::Cord(error.SerializeAsString()));
   return status;
 }
 

@@ -41,8 +41,8 @@ struct Advice {
     status.ForEachPayload([&](auto url, const auto& payload) { result.SetPayload(url, payload); });
     ApiError error;
     *error.mutable_remedies() = remedies;
-    result.SetPayload(kRemediesPayload, absl::Cord(absl::string_view(error.SerializeAsString())));
-    result.SetPayload(kLeadsPayload, absl::Cord(absl::string_view(leads.SerializeAsString())));
+    result.SetPayload(kRemediesPayload, absl::Cord(error.SerializeAsString()));
+    result.SetPayload(kLeadsPayload, absl::Cord(leads.SerializeAsString()));
     return result;
   }
 

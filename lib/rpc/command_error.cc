@@ -36,7 +36,7 @@ absl::Status FromGrpc(const grpc::Status& status) {
     if (named.code() == result.code() && metadata::ErrorName(named) == error.name()) result = named;
   }
   result = remedy::WithRemedies(WithCause(error, result), error.remedies());
-  result.SetPayload(kDetailsUrl, absl::Cord(absl::string_view(status.error_details())));
+  result.SetPayload(kDetailsUrl, absl::Cord(status.error_details()));
   return error.unanswered() ? api::MarkUnanswered(std::move(result)) : result;
 }
 
