@@ -29,13 +29,15 @@ GroupRoom RoomOf(const metadata::State& state, const metadata::PlannedRooms& roo
   return sum;
 }
 
-void AddRoom(const metadata::State& state, const metadata::PlannedRooms& rooms,
-             TemplateInfo& info) {
+void AddRoom(const metadata::State& state, const metadata::LiveView& live,
+             const metadata::PlannedRooms& rooms, TemplateInfo& info) {
   const Template& t = info.template_();
   *info.mutable_place_head() = RoomOf(state, rooms, t.place_head());
   *info.mutable_place_all() = RoomOf(state, rooms, t.place_all());
   *info.mutable_place_tail() = RoomOf(state, rooms, t.place_tail());
-  const health::TableCapacity capacity = health::CapacityOfTable(t.table(), state, rooms);
+  health::TableCapacity capacity = health::CapacityOfTable(t.table(), state, rooms);
+  const auto is_heard = [&live](uint32_t disk) { return live.room(disk) != nullptr; };
+  if (std::ranges::none_of(state.DisksOfTable(t.table()), is_heard)) capacity.available_bytes = 0;
   info.set_capacity_bytes(capacity.capacity_bytes);
   info.set_free_bytes(capacity.available_bytes);
 }
@@ -89,7 +91,8 @@ void LimitToQuota(const metadata::State& state, const Project& project, Template
 void Admin::Call(const TemplateListRequest& request, Done<TemplateListAnswer> done) {
   TemplateListAnswer answer;
   const metadata::ChainSizes sizes(state(), live());
-  const metadata::PlannedRooms rooms = metadata::RoomsAsPlanned(state(), live());
+  const metadata::PlannedRooms rooms =
+      metadata::RoomsAsPlanned(state(), live(), metadata::Unheard::kFullyWritten);
   const std::string& project = done.caller().project();
   for (const auto& [id, t] : state().templates()) {
     if (!metadata::MayUseTemplate(state(), project, t.id())) continue;
@@ -98,7 +101,7 @@ void Admin::Call(const TemplateListRequest& request, Done<TemplateListAnswer> do
     *info->mutable_template_() = t;
     info->set_chains(state().FindTable(t.table())->chains());
     AddVolumes(state(), project, *info);
-    AddRoom(state(), rooms, *info);
+    AddRoom(state(), live(), rooms, *info);
     const Project* own = metadata::FindProject(state(), project);
     own != nullptr ? LimitToQuota(state(), *own, *info) : AddStored(state(), sizes, *info);
   }

@@ -269,6 +269,7 @@ class InspectOp {
   uint32_t place = 0;
   uint64_t last_sequence = 0;  // of segments when it began: the log's newer ones are passed over
   bool is_short = false;       // it reads an eighth of that, if it is not a table
+  bool only_drives = false;    // it only fails the store if its drive or journal reads nothing
   bool at_end = false;         // set by the store, as all below
   uint64_t live_bytes = 0;
   // Blocks that have to be written anew (AppendHeal).

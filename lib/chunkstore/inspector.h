@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "lib/chunkstore/checkpointer.h"
+#include "lib/chunkstore/root_check.h"
 #include "lib/chunkstore/segment_walk.h"
 #include "lib/chunkstore/store_core.h"
 
@@ -25,7 +26,7 @@ class Inspector {
   Inspector(StoreCore& core, Checkpointer& checkpointer, OnCopyFlaw on_copy_flaw)
       : core_(core), checkpointer_(checkpointer), on_copy_flaw_(std::move(on_copy_flaw)) {}
 
-  void Inspect(InspectOp* op) { Start(op, Step(op)); }
+  void Inspect(InspectOp* op) { Start(op, op->only_drives ? CheckDrivesRead(core_) : Step(op)); }
   void InspectAgain(InspectOp* op) { Start(op, LookAgain(op)); }
   bool busy() const { return busy_; }
 

@@ -59,6 +59,7 @@ class Journal final : public env::Device {
   Counters counters() const override { return disk_.counters(); }
   void Queue(env::DeviceIo* io) override;
 
+  env::Device& flash() { return flash_; }
   JournalTableWriter& writer() { return writer_; }
   const JournalHeader& header() const { return writer_.table().header; }
   // The segments that have slots, in the order of those.

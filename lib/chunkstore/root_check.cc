@@ -64,7 +64,22 @@ Task CheckContents(StoreCore& core, ContentsPlace place, std::vector<uint32_t> s
   co_return absl::OkStatus();
 }
 
+Task ReadEither(StoreCore& core, env::Device& device, uint64_t first, uint64_t second) {
+  Buffer bytes = core.pool.Allocate(kBlockBytes);
+  const absl::Status read = co_await ReadDevice(device, first, bytes.span());
+  if (!absl::IsDataLoss(read)) co_return read;
+  co_return co_await ReadDevice(device, second, bytes.span());
+}
+
 }  // namespace
+
+Task CheckDrivesRead(StoreCore& core) {
+  const uint64_t size_bytes = core.superblock.size_bytes;
+  SP_RETURN_CO(co_await ReadEither(core, core.device, SuperblockOffset(size_bytes, 0),
+                                   SuperblockOffset(size_bytes, 1)));
+  if (core.journal == nullptr) co_return absl::OkStatus();
+  co_return co_await ReadEither(core, core.journal->flash(), 0, kJournalCopyBytes);
+}
 
 Task CheckRoot(StoreCore& core, RootDamage* damage) {
   *damage = {};

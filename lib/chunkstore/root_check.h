@@ -21,4 +21,8 @@ struct RootDamage {
 
 Task CheckRoot(StoreCore& core, RootDamage* damage);
 
+// Fails if neither superblock can be read, or neither copy of the journal's table. Usually it reads
+// one block of each drive.
+Task CheckDrivesRead(StoreCore& core);
+
 }  // namespace storpool::chunkstore

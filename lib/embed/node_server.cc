@@ -184,6 +184,7 @@ class NodeServer::Impl {
         .on_refused = options_.on_refused,
         .disk_budget_bytes = options_.disk_memory_bytes,
         .scrub_every = options_.scrub_every,
+        .check_drives_every = Duration::Seconds(5),
         .keyring = keyring_.get(),
     };
     if (options.clock_may_stand_still) {

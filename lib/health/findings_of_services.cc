@@ -239,15 +239,21 @@ Findings OfClients(const HostsView& view, const Hosts& hosts, StatusAnswer& answ
     answer.set_clients_up(answer.clients_up() + up);
     if (up) continue;
     const std::string subject = Subject("client", id);
-    findings
-        .Add(Finding::DEGRADED, "client-down", subject,
-             subject + " is down: start it, or check its log")
-        .Because("it has volumes attached but is not connected to metadata")
+    const bool may_run = !is_host_down && MayBeCutOff(leader, client.id());
+    FindingDraft draft = findings.Add(
+        Finding::DEGRADED, "client-down", subject,
+        subject + (may_run ? " is down or cut off: start it, or check its network and log"
+                           : " is down: start it, or check its log"));
+    draft.Because("it has volumes attached but is not connected to metadata")
         .Until("the client is back, or has no volumes attached")
         .Remedy("restart it; if that fails, see {}",
-                {{Do::RESTART, {remedy::kClient}}, {Do::READ_LOG, {remedy::kClient}}}, subject)
-        .Remedy("detach its volumes by force; 'attach list' shows them",
-                StepsToDetachAll(leader.state(), client.id()));
+                {{Do::RESTART, {remedy::kClient}}, {Do::READ_LOG, {remedy::kClient}}}, subject);
+    if (may_run) {
+      draft.Remedy("if it runs, fix its network instead; this command tests it",
+                   {Do::REPAIR_NETWORK, "storpoolctl doctor"}, subject);
+    }
+    draft.Remedy("detach its volumes by force; 'attach list' shows them",
+                 StepsToDetachAll(leader.state(), client.id()));
   }
   return findings;
 }

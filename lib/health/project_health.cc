@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/health/capacity.h"
+#include "lib/health/hosts.h"
 #include "lib/health/volume_health.h"
 #include "lib/metadata/state/access/projects.h"
 #include "lib/metadata/state/chains/maintenance.h"
@@ -22,7 +23,7 @@ constexpr uint64_t kProjectStallMs = 10'000;
 // The names of volumes and snapshots, by their trouble.
 struct ProjectTroubles {
   std::set<std::string> lost_writes, down, full, too_few_copies, stalled, silent, client_down,
-      delayed, lost_blocks;
+      delayed, lost_blocks, unlisted_blocks, client_unreached;
   uint32_t not_up = 0;
 };
 
@@ -52,11 +53,17 @@ void FindTroubledVolumes(const metadata::Leader& leader, const std::string& proj
   const metadata::State& state = leader.state();
   VolumeHealths healths(state, leader.live(), now);
   std::map<uint32_t, TableForWrites> tables;
-  std::set<uint64_t> damaged;  // lineages
+  std::set<uint64_t> damaged;   // lineages
+  std::set<uint32_t> unlisted;  // tables on disks that have more lost blocks than they list
   for (const auto& [id, record] : state.disks()) {
     const DiskRoom* room = SpaceOfDisk(record.disk().id(), state, leader.live());
     if (room == nullptr) continue;
     for (const LostBlock& block : room->scrub().lost()) damaged.insert(block.lineage());
+    if (!room->scrub().more_lost()) continue;
+    for (const auto& [table, lines] : state.records().lines_on) {
+      const auto disks = state.DisksOfTable(table);
+      if (std::ranges::count(disks, record.disk().id()) > 0) unlisted.insert(table);
+    }
   }
   for (const auto& [id, volume] : state.volumes()) {
     if (volume.project() != project || volume.deleted()) continue;
@@ -66,6 +73,9 @@ void FindTroubledVolumes(const metadata::Leader& leader, const std::string& proj
     if (health.down > 0) troubles.down.insert(metadata::NameOf(volume));
     for (const uint64_t lineage : metadata::LineagesRead(state, volume)) {
       if (damaged.contains(lineage)) troubles.lost_blocks.insert(metadata::NameOf(volume));
+    }
+    for (const uint32_t table : metadata::TablesRead(state, volume)) {
+      if (unlisted.contains(table)) troubles.unlisted_blocks.insert(metadata::NameOf(volume));
     }
     const Line* line = state.FindLine(volume.lineage());
     if (volume.snapshot() || line == nullptr) continue;
@@ -95,8 +105,9 @@ void FindTroubledRequests(const metadata::Leader& leader, const std::string& pro
     const auto client_id = static_cast<uint32_t>(client);
     if (volume == nullptr || volume->project() != project) continue;
     if (!leader.live().client(client_id).up) {
-      if (!model::IsLeasedClientId(client_id))
-        troubles.client_down.insert(metadata::NameOf(*volume));
+      auto& names =
+          MayBeCutOff(leader, client_id) ? troubles.client_unreached : troubles.client_down;
+      if (!model::IsLeasedClientId(client_id)) names.insert(metadata::NameOf(*volume));
       continue;
     }
     if (leader.live().stalls().delayed_volumes().contains(id))
@@ -158,7 +169,11 @@ void AddHealthOfProject(const metadata::Leader& leader, const std::string& proje
   add("requests to ", troubles.stalled, " are stalled: a request has waited for over 10 s");
   add("requests to ", troubles.silent, " may be stalled: the client is silent");
   add("the client of ", troubles.client_down, " is down: start it, or detach by force");
+  add("the client of ", troubles.client_unreached,
+      " is down or cut off: start it or fix its network, or detach by force");
   add("reads of ", troubles.lost_blocks, " may fail: some blocks have no good copy");
+  add("reads of ", troubles.unlisted_blocks,
+      " may fail: a disk has lost more blocks than it lists");
   if (troubles.not_up != 0) {
     answer.add_reasons(
         absl::StrCat(troubles.not_up, " volumes and snapshots are not up; see 'volume status'"));

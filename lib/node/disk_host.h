@@ -57,8 +57,8 @@ class DiskHost : private chunkstore::StoreEvents {
   // Changes the disk's format, if the feature level allows that.
   void FollowClusterLevel();
   // Once, after LoadChains.
-  void BeginScrubs(Duration every) {
-    scrubber_ = std::make_unique<Scrubber>(services_, context_, *this, every);
+  void BeginScrubs(Duration every, Duration check_every) {
+    scrubber_ = std::make_unique<Scrubber>(services_, context_, *this, every, check_every);
   }
   Scrubber& scrubber() { return *scrubber_; }
 

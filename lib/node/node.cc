@@ -261,7 +261,7 @@ absl::Status Node::Impl::AddDisk(size_t place, std::unique_ptr<chunkstore::Chunk
   lines_.LoadFrom(host);
   if (revocations_.LoadFrom(host)) clients_.CloseRevoked();
   host.LoadChains();
-  host.BeginScrubs(options_.scrub_every);
+  host.BeginScrubs(options_.scrub_every, options_.check_drives_every);
   return absl::OkStatus();
 }
 

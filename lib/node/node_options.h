@@ -98,6 +98,7 @@ struct NodeOptions {
   std::function<void(std::string_view reason)> on_refused;
   uint64_t disk_budget_bytes = chunkstore::kBudgetBytesDefault;  // of each store
   Duration scrub_every = {};         // each disk; zero: only when metadata says so
+  Duration check_drives_every = {};  // whether they still read, between scrubs; zero: never
   DriveBay* bay = nullptr;           // outlives the node; nullptr: its disks stay as they are
   Siblings* siblings = nullptr;      // outlives the node; nullptr: it has no other reactor
   const Keyring* keyring = nullptr;  // outlives the node; on connections it replaces `secret`

@@ -31,21 +31,6 @@ constexpr Duration kStepCountedMax = Duration::Seconds(1);
 // A step that has verified nothing may be waiting for the store.
 constexpr Duration kRestWithoutProgress = Duration::Millis(5);
 constexpr size_t kLostMax = 64;
-constexpr int kDifferencesMax = 16;
-constexpr size_t kToResolveMax = 1024;
-
-ChunkKey ChunkOfDifference(const MirrorDifference& difference) {
-  return {LineageId(difference.first().lineage()),
-          ChunkIndex(static_cast<uint32_t>(difference.first().offset_bytes() / kChunkBytes))};
-}
-
-void AddOnce(const MirrorDifference& difference,
-             google::protobuf::RepeatedPtrField<MirrorDifference>& to) {
-  const auto is_same = [&](const MirrorDifference& other) {
-    return other.SerializeAsString() == difference.SerializeAsString();
-  };
-  if (to.size() < kDifferencesMax && std::ranges::none_of(to, is_same)) *to.Add() = difference;
-}
 
 bool HasBlock(const std::vector<chunkstore::InspectOp::Flaw>& flaws,
               const chunkstore::InspectOp::Flaw& flaw) {
@@ -56,17 +41,20 @@ bool HasBlock(const std::vector<chunkstore::InspectOp::Flaw>& flaws,
 
 }  // namespace
 
-Scrubber::Scrubber(Services& services, const ChainContext& context, DiskHost& disk, Duration every)
+Scrubber::Scrubber(Services& services, const ChainContext& context, DiskHost& disk, Duration every,
+                   Duration check_every)
     : services_(services),
       context_(context),
       disk_(disk),
       every_(every),
+      check_every_(check_every),
       comparer_(services.reactor, context.chains, disk),
       voter_(services, context, disk),
       timer_(services.reactor, [this] { OnTime(); }) {
   Load();
   // So that the disk's chains have opened when it finds something.
-  if (every_ > Duration() || kept_.has_scrub()) timer_.StartIn(kWatchLost);
+  if (every_ > Duration() || check_every_ > Duration() || kept_.has_scrub())
+    timer_.StartIn(kWatchLost);
 }
 
 void Scrubber::Load() {
@@ -114,13 +102,7 @@ void Scrubber::Stop() {
 
 void Scrubber::OnOrder(const ScrubOrder& order) {
   order_ = order.id();
-  if (order.action() == SCRUB_ACTION_REPAIR) {
-    for (const MirrorDifference& repair : order.repairs()) {
-      Resolve(ChainId::FromRaw(repair.chain()), ChunkOfDifference(repair),
-              DiskId(static_cast<uint16_t>(repair.other_disk())));
-    }
-    return;
-  }
+  if (order.action() == SCRUB_ACTION_REPAIR) return Repair(order);
   DiskScrub& scrub = *kept_.mutable_scrub();
   if (order.action() != SCRUB_ACTION_PAUSE) {
     scrub.clear_paused_seconds();
@@ -154,11 +136,17 @@ void Scrubber::OnDamageFound(uint64_t count) {
 }
 
 void Scrubber::OnLostBlock(const Flaw& flaw) {
-  if (met_lost_.size() + lost_.size() >= kLostMax || HasBlock(lost_, flaw) ||
-      HasBlock(met_lost_, flaw))
-    return;
+  if (HasBlock(lost_, flaw) || HasBlock(met_lost_, flaw)) return;
+  if (met_lost_.size() + lost_.size() >= kLostMax) return NoteMoreLost();
   met_lost_.push_back(flaw);
   if (job_ == Job::kNone) timer_.StartIn(Duration());
+}
+
+void Scrubber::NoteMoreLost() {
+  has_overflowed_ = true;
+  if (kept_.scrub().more_lost()) return;
+  kept_.mutable_scrub()->set_more_lost(true);
+  Save();
 }
 
 uint64_t Scrubber::found_ever() const {
@@ -222,6 +210,7 @@ bool Scrubber::IsDue() const {
 }
 
 void Scrubber::Begin() {
+  has_overflowed_ = false;
   DiskScrub fresh;
   fresh.set_began_seconds(WallSeconds());
   fresh.set_completed_seconds(kept_.scrub().completed_seconds());
@@ -243,7 +232,9 @@ void Scrubber::End() {
     *scrub.mutable_differences() = kept_.differences();
     scrub.clear_damaged_pages();
   }
-  if (scrub.found() == scrub.healed()) scrub.clear_more_lost();
+  // With room left in the list, it has all that this scrub could not heal.
+  if (scrub.found() == scrub.healed() || (kept_.compares() && !has_overflowed_))
+    scrub.clear_more_lost();
   Save();
   const std::string text = absl::StrCat("the scrub of disk ", disk_.id().value(), " has found ",
                                         scrub.found(), " errors, and repaired ", scrub.healed());
@@ -261,7 +252,8 @@ void Scrubber::OnTime() {
     job_ = Job::kWatchLost;
     flaws = lost_;
     for (const Flaw& flaw : std::exchange(met_lost_, {})) {
-      if (!HasBlock(lost_, flaw) && flaws.size() < kLostMax) flaws.push_back(flaw);
+      if (HasBlock(lost_, flaw)) continue;
+      flaws.size() < kLostMax ? flaws.push_back(flaw) : NoteMoreLost();
     }
     return disk_.store().InspectAgain(this);
   }
@@ -271,10 +263,7 @@ void Scrubber::OnTime() {
   }
   const bool is_paused = kept_.scrub().paused_seconds() != 0;
   if (!is_paused && IsDue()) Begin();
-  if (is_paused || kept_.scrub().began_seconds() == 0) {
-    const Duration look = every_ > Duration() ? std::min(every_, kLookAtSchedule) : kLookAtSchedule;
-    return timer_.StartIn(lost_.empty() ? look : kWatchLost);
-  }
+  if (is_paused || kept_.scrub().began_seconds() == 0) return AwaitWork(now);
   const Duration wait = disk_.is_copying() ? kLookAtCopies : services_.throttle.WaitOf(disk_.id());
   if (wait > Duration()) {
     kept_.set_worked_us(kept_.worked_us() + static_cast<uint64_t>(wait.nanos() / 1000));
@@ -288,89 +277,18 @@ void Scrubber::OnTime() {
   disk_.store().Inspect(this);
 }
 
-void Scrubber::CompareNext() {
-  const auto next =
-      disk_.store().NextChunk({LineageId(kept_.next_lineage()), ChunkIndex(kept_.next_chunk())});
-  if (!next) {
-    End();
-    return timer_.StartIn(Duration());
+void Scrubber::AwaitWork(Instant now) {
+  if (check_every_ > Duration() && now - checked_at_ >= check_every_) {
+    checked_at_ = now;
+    job_ = Job::kCheckDrives;
+    only_drives = true;
+    return disk_.store().Inspect(this);
   }
-  job_ = Job::kCompare;
-  comparer_.Compare(next->second, next->first,
-                    [this](const Comparer::Outcome& outcome) { OnCompared(outcome); });
-}
-
-void Scrubber::Resolve(ChainId chain, const ChunkKey& chunk, std::optional<DiskId> source) {
-  if (stopped_ || to_resolve_.size() == kToResolveMax) return;
-  Suspect& suspect = to_resolve_[chunk];
-  suspect.chain = chain;
-  if (source) suspect.source = source;
-  if (job_ == Job::kNone) timer_.StartIn(Duration());
-}
-
-void Scrubber::ResolveNext() {
-  const auto next = to_resolve_.extract(to_resolve_.begin());
-  job_ = Job::kCompare;
-  comparer_.Compare(next.mapped().chain, next.key(),
-                    [this, source = next.mapped().source](const Comparer::Outcome& outcome) {
-                      voter_.Repair(outcome, source, [this, outcome](uint64_t replaced) {
-                        OnResolved(outcome, replaced);
-                      });
-                    });
-}
-
-void Scrubber::OnResolved(const Comparer::Outcome& outcome, uint64_t replaced_blocks) {
-  job_ = Job::kNone;
-  if (disk_.failed()) return;
-  ListDifferences(outcome);
-  if (replaced_blocks > 0) {
-    // All mirrors compare again, which ends the finding.
-    voter_.NotifyMirrors(outcome);
-    Resolve(outcome.chain, outcome.chunk);
+  Duration look = lost_.empty() ? kLookAtSchedule : kWatchLost;
+  for (const Duration period : {every_, check_every_}) {
+    if (period > Duration()) look = std::min(look, period);
   }
-  Save();
-  timer_.StartIn(Duration());
-}
-
-void Scrubber::ListDifferences(const Comparer::Outcome& outcome) {
-  const ChunkKey& chunk = outcome.chunk;
-  const auto is_here = [&](const MirrorDifference& d) { return ChunkOfDifference(d) == chunk; };
-  auto& reported = *kept_.mutable_scrub()->mutable_differences();
-  auto& of_this_scrub = *kept_.mutable_differences();
-  // Only a comparison with all mirrors disproves an earlier one.
-  if (outcome.is_whole) {
-    for (auto* list : {&reported, &of_this_scrub}) {
-      list->erase(std::remove_if(list->begin(), list->end(), is_here), list->end());
-    }
-  }
-  for (const MirrorDifference& earlier : reported) {
-    if (is_here(earlier)) AddOnce(earlier, of_this_scrub);
-  }
-  for (const auto& [other, block] : outcome.differences) {
-    MirrorDifference difference;
-    difference.set_other_disk(other.value());
-    difference.set_chain(outcome.chain.raw());
-    difference.mutable_first()->set_lineage(chunk.lineage.value());
-    difference.mutable_first()->set_offset_bytes(uint64_t{chunk.chunk.value()} * kChunkBytes +
-                                                 uint64_t{block} * kBlockBytes);
-    AddOnce(difference, of_this_scrub);
-    AddOnce(difference, reported);
-  }
-}
-
-void Scrubber::OnCompared(const Comparer::Outcome& outcome) {
-  const ChunkKey& chunk = outcome.chunk;
-  DiskScrub& scrub = *kept_.mutable_scrub();
-  if (!outcome.is_whole) scrub.set_chunks_not_compared(scrub.chunks_not_compared() + 1);
-  Count(outcome.differences.size());
-  ListDifferences(outcome);
-  if (!outcome.differences.empty()) voter_.NotifyMirrors(outcome);
-  if (outcome.differences.size() > 1) Resolve(outcome.chain, chunk);
-  kept_.set_next_lineage(chunk.Next().lineage.value());
-  kept_.set_next_chunk(chunk.Next().chunk.value());
-  step_took_ = outcome.worked;
-  live_bytes = 0;
-  GoOn();
+  timer_.StartIn(look);
 }
 
 void Scrubber::Count(uint64_t found, uint64_t known) {
@@ -383,12 +301,21 @@ void Scrubber::OnDone(const absl::Status& status) {
   if (!status.ok() || stopped_) return;
   if (job_ == Job::kInspect) return OnInspected();
   if (job_ == Job::kAwaitHeals) return OnHealsAwaited();
+  only_drives = false;
+  if (job_ == Job::kWatchLost) OnLostWatched();
+  job_ = Job::kNone;
+  timer_.StartIn(Duration());
+}
+
+void Scrubber::OnLostWatched() {
   const bool has_changed = flaws.size() != lost_.size();
   lost_ = flaws;
   if (has_changed) Save();
   AskForHeals();  // A mirror that has them may have returned.
-  job_ = Job::kNone;
-  timer_.StartIn(Duration());
+  // Only a scrub finds those that the list had no room for.
+  const DiskScrub& scrub = kept_.scrub();
+  if (has_changed && lost_.empty() && scrub.more_lost() && scrub.paused_seconds() == 0)
+    StartUnasked();
 }
 
 void Scrubber::OnInspected() {
@@ -435,7 +362,7 @@ void Scrubber::OnHealsAwaited() {
 
 void Scrubber::AddLost(const Flaw& flaw) {
   if (flaw.is_readable) return;
-  if (lost_.size() == kLostMax) return kept_.mutable_scrub()->set_more_lost(true);
+  if (lost_.size() == kLostMax) return NoteMoreLost();
   lost_.push_back(flaw);
 }
 

@@ -23,8 +23,10 @@ namespace storpool::node {
 
 class Scrubber : private chunkstore::InspectOp {
  public:
-  // One begins by itself `every` so long; zero: never. All outlive it.
-  Scrubber(Services& services, const ChainContext& context, DiskHost& disk, Duration every);
+  // One begins by itself `every` so long; zero: never. Between scrubs, the drives are read
+  // `check_every` so long, so that one that has died is noticed without requests. All outlive it.
+  Scrubber(Services& services, const ChainContext& context, DiskHost& disk, Duration every,
+           Duration check_every);
 
   void OnOrder(const ScrubOrder& order);
   // So much of the journal has reached the disk as zeroes. If that is news, a scrub starts.
@@ -45,7 +47,7 @@ class Scrubber : private chunkstore::InspectOp {
   void Stop();
 
  private:
-  enum class Job : uint8_t { kNone, kInspect, kAwaitHeals, kWatchLost, kCompare };
+  enum class Job : uint8_t { kNone, kInspect, kAwaitHeals, kWatchLost, kCompare, kCheckDrives };
   struct Suspect {
     ChainId chain;
     std::optional<DiskId> source;
@@ -53,8 +55,10 @@ class Scrubber : private chunkstore::InspectOp {
 
   void OnTime();
   void OnDone(const absl::Status& status) override;
+  void OnLostWatched();
   void OnInspected();
   void OnHealsAwaited();
+  void Repair(const ScrubOrder& order);
   void CompareNext();
   void OnCompared(const Comparer::Outcome& outcome);
   void ResolveNext();
@@ -67,6 +71,8 @@ class Scrubber : private chunkstore::InspectOp {
   void End();
   void StartUnasked();
   void AskForHeals();
+  void AwaitWork(Instant now);
+  void NoteMoreLost();
   void AddLost(const Flaw& flaw);
   bool IsDue() const;
   Duration Rest();
@@ -77,7 +83,7 @@ class Scrubber : private chunkstore::InspectOp {
   Services& services_;
   const ChainContext& context_;
   DiskHost& disk_;
-  const Duration every_;
+  const Duration every_, check_every_;
   Comparer comparer_;
   Voter voter_;
   std::map<ChunkKey, Suspect> to_resolve_;
@@ -91,13 +97,14 @@ class Scrubber : private chunkstore::InspectOp {
   uint64_t damage_met_ = 0;          // that is in the total
   Job job_ = Job::kNone;
   bool stopped_ = false;
-  uint64_t unhealed_ = 0;  // of the step, as far as they are counted
+  bool has_overflowed_ = true;  // lost_, since the scrub began; unknown after a restart
+  uint64_t unhealed_ = 0;       // of the step, as far as they are counted
   Duration heal_patience_;
   Instant step_began_;
   Duration step_took_;
   uint64_t client_requests_ = 0;  // when the last step ended
   Instant saved_at_;
-  Instant lost_watched_at_;
+  Instant lost_watched_at_, checked_at_;
   env::Timer timer_;
 };
 

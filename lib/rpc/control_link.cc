@@ -390,8 +390,9 @@ void ControlLink::OnAddresses(const MetadataAddresses& message) {
   });
   for (const std::string& address : learned) {
     if (followers_.contains(address)) continue;
-    followers_[address].port =
-        std::make_unique<env::PortProbe>(reactor_, address, kFollowerAnswersWithin);
+    followers_[address] = {
+        .port = std::make_unique<env::PortProbe>(reactor_, address, kFollowerAnswersWithin),
+        .packets = std::make_unique<PacketProbe>(address, key_, kFollowerAnswersWithin)};
   }
   if (!try_followers_.active()) try_followers_.StartIn(kVisitPause);
 }
@@ -401,7 +402,9 @@ void ControlLink::TryFollowers() {
   for (auto& [address, follower] : followers_) {
     if (!up_ || address == next_.address) continue;
     follower.port->Try();
-    const bool is_blocked = follower.port->is_blocked();
+    follower.packets->Try(reactor_.Now());
+    const bool is_blocked = follower.port->is_blocked() || follower.port->loses_packets() ||
+                            follower.packets->is_blocked();
     // Again each time, because the leader ignores what precedes the end of a registration.
     if (std::exchange(follower.is_reported, is_blocked) || is_blocked) {
       Send(ReportOfFollower(address, is_blocked));

@@ -26,6 +26,7 @@
 #include "lib/env/posix/port_probe.h"
 #include "lib/env/reactor.h"
 #include "lib/rpc/channel.h"
+#include "lib/rpc/packet_probe.h"
 
 namespace storpool::rpc {
 
@@ -95,6 +96,7 @@ class ControlLink final : public control::MetadataLink {
   // A node tells the leader which other daemons it could not follow.
   struct Follower {
     std::unique_ptr<env::PortProbe> port;
+    std::unique_ptr<PacketProbe> packets;
     bool is_reported = false;
   };
   std::map<std::string, Follower> followers_;  // by address

@@ -1,5 +1,6 @@
 #include "lib/rpc/control_service.h"
 
+#include <google/protobuf/wrappers.pb.h>
 #include <grpcpp/impl/codegen/proto_utils.h>
 #include <grpcpp/impl/codegen/server_callback_handlers.h>
 #include <grpcpp/impl/rpc_service_method.h>
@@ -14,6 +15,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/rpc/headers.h"
+#include "lib/rpc/packet_probe.h"
 #include "lib/rpc/probe.h"
 
 namespace storpool::rpc {
@@ -200,6 +202,11 @@ ControlService::ControlService(env::Reactor& reactor, control::PeerHandler& hand
         return new PeerStream(reactor, handler, access_, *context);
       }));
   AddMethod(method.release());
+  AddUnary(kPacketProbePath, [](UnaryCall& call) {
+    google::protobuf::BytesValue answer;
+    answer.mutable_value()->resize(kPacketProbeBytes);
+    call.Answer(answer);
+  });
 }
 
 }  // namespace storpool::rpc

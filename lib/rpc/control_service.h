@@ -6,18 +6,17 @@
 // it is gone; a Peer is deleted only after that.
 #pragma once
 
-#include <grpcpp/impl/service_type.h>
-
 #include <functional>
 
 #include "lib/control/link.h"
 #include "lib/env/log_sink.h"
 #include "lib/env/reactor.h"
 #include "lib/rpc/authenticator.h"
+#include "lib/rpc/unary_service.h"
 
 namespace storpool::rpc {
 
-class ControlService final : public grpc::Service {
+class ControlService final : public UnaryService {
  public:
   // Who is let in: while the cluster is locked, only members.
   struct Access {

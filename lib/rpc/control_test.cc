@@ -171,6 +171,22 @@ class ControlTest : public testing::Test {
   std::unique_ptr<ControlLink> link_;
 };
 
+TEST_F(ControlTest, APacketProbeNeedsAnAnswerAndNotOnlyAConnection) {
+  daemon_.Start();
+  const SilentListener silent(SilentListener::Kind::kStopped);
+  PacketProbe good(daemon_.address(), {}, Duration::Seconds(20));
+  PacketProbe bad(silent.address(), {}, Duration::Millis(200));
+  Instant now;
+  while (!bad.is_blocked() && now < Instant() + Duration::Seconds(10'000)) {
+    now = now + Duration::Seconds(10);
+    good.Try(now);
+    bad.Try(now);
+    reactor_.RunUntil([] { return false; }, Duration::Millis(20));
+  }
+  EXPECT_TRUE(bad.is_blocked());
+  EXPECT_FALSE(good.is_blocked());
+}
+
 TEST_F(ControlTest, MessagesArriveInOrderBothWays) {
   daemon_.Start();
   Connect({daemon_.address()});

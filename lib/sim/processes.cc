@@ -199,6 +199,7 @@ node::NodeOptions SimNode::OptionsOf(Thread& thread, const std::vector<DiskHere*
   }
   options.clock_may_stand_still = site_.guests;
   options.scrub_every = site_.scrub_every;
+  options.check_drives_every = site_.scrub_every / 2;
   if (site_.seams.node_options) site_.seams.node_options(options);
   return options;
 }

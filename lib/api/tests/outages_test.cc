@@ -123,6 +123,25 @@ TEST_F(OutagesTest, NothingIsOfferedWhereNoCopyWasHeard) {
   EXPECT_EQ(Offered().free_bytes(), 0u);
 }
 
+TEST_F(OutagesTest, ATemplateThatWasNotHeardTakesNoMoreFromOthersThanItsVolumes) {
+  MakePair();
+  PlacementGroupUpdateRequest group;
+  group.set_name("g");
+  group.add_add_disks(201);
+  ASSERT_TRUE(Call<ChangeAnswer>(group).ok());
+  TemplateCreateRequest single;
+  single.set_name("single");
+  single.set_replication(1);
+  single.set_place_all("g");
+  ASSERT_TRUE(Call<ChangeAnswer>(single).ok());
+  ASSERT_TRUE(cluster.CreateVolume("w", "single", 2 * kGib).ok());
+  Settle();
+  Lose(2);
+  ChangeLeader();
+  cluster.Run(Duration::Seconds(1));
+  EXPECT_NEAR(Offered().free_bytes(), 8 * kGib, 1000);
+}
+
 TEST_F(OutagesTest, APairIsListedAsTwoSitesAndIsPromisedNoRebuild) {
   MakePair(2);
   Lose(2);

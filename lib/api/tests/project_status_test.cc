@@ -80,7 +80,15 @@ TEST_F(ProjectStatusTest, AStallCountsIfItConcernsTheProject) {
 TEST_F(ProjectStatusTest, AClientThatIsDownCounts) {
   cluster.client(2).Kill(/*refused=*/true);
   cluster.Run(Duration::Seconds(1));
-  EXPECT_THAT(Said(), IsUnhealthy("the client of acme-v is down"));
+  EXPECT_THAT(Said(), IsUnhealthy("the client of acme-v is down: start it"));
+}
+
+TEST_F(ProjectStatusTest, AClientThatFellSilentMayOnlyBeCutOff) {
+  cluster.client(2).mute = true;
+  cluster.Run(Duration::Seconds(3));
+  cluster.client(2).Kill(/*refused=*/false);
+  cluster.Run(Duration::Seconds(1));
+  EXPECT_THAT(Said(), IsUnhealthy("the client of acme-v is down or cut off"));
 }
 
 TEST_F(ProjectStatusTest, RecurringWaitsAreAWarning) {

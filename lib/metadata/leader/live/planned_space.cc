@@ -38,8 +38,8 @@ std::map<uint32_t, PlannedChains> PlannedChainsByDisk(const State& state, const 
 
 class RoomPlanner {
  public:
-  RoomPlanner(const State& state, const LiveView& live)
-      : state_(state), live_(live), planned_(PlannedChainsByDisk(state, live)) {
+  RoomPlanner(const State& state, const LiveView& live, Unheard unheard)
+      : state_(state), live_(live), unheard_(unheard), planned_(PlannedChainsByDisk(state, live)) {
     for (const auto& [disk, chains] : planned_) {
       if (const DiskRoom* room = live.room(disk))
         reserved_per_chain_ = std::max(reserved_per_chain_, ReservedBytes(*room) / chains.count);
@@ -74,15 +74,26 @@ class RoomPlanner {
     uint64_t held = 0, wanted = 0;
     for (const uint32_t chain : chains.behind) {
       const std::optional<uint64_t> bytes = SizeOf(chain);
-      if (!bytes && last == nullptr) return std::nullopt;
-      if (!bytes) continue;
-      wanted += *bytes;
+      if (!bytes && last != nullptr) continue;
+      if (!bytes && unheard_ == Unheard::kUnknown) return std::nullopt;
+      wanted += bytes ? *bytes : SizeIfAllWritten(chain >> 16);
       held += last != nullptr && last->has_stored() ? BytesOfChain(last->stored(), chain)
                                                     : reported / chains.count;
     }
     // A disk that is down will also drop what was deleted meanwhile. One that is up tells when.
     if (disk.state() == Disk::UP) wanted = std::max(wanted, held);
     return reported - std::min(reported, held) + wanted;
+  }
+
+  // Of one chain of the table.
+  uint64_t SizeIfAllWritten(uint32_t table) {
+    if (provisioned_.empty()) {
+      for (const auto& [id, volume] : state_.volumes()) {
+        if (const Line* line = state_.FindLine(volume.lineage()))
+          provisioned_[line->table()] += volume.size_bytes();
+      }
+    }
+    return provisioned_[table] / state_.FindTable(table)->chains();
   }
 
   // A chain of which no mirror was heard counts like the largest of its table.
@@ -112,16 +123,18 @@ class RoomPlanner {
 
   const State& state_;
   const LiveView& live_;
+  const Unheard unheard_;
   std::map<uint32_t, PlannedChains> planned_;            // by disk
   uint64_t reserved_per_chain_ = 0;                      // the most that any disk reports
   std::optional<ChainSizes> sizes_;                      // not needed while all copies are current
   std::map<uint32_t, std::optional<uint64_t>> largest_;  // by table
+  std::map<uint32_t, uint64_t> provisioned_;             // likewise
 };
 
 }  // namespace
 
-PlannedRooms RoomsAsPlanned(const State& state, const LiveView& live) {
-  RoomPlanner planner(state, live);
+PlannedRooms RoomsAsPlanned(const State& state, const LiveView& live, Unheard unheard) {
+  RoomPlanner planner(state, live, unheard);
   PlannedRooms rooms;
   for (const auto& [id, record] : state.disks()) {
     if (std::optional<DiskRoom> room = planner.RoomOf(record.disk()))

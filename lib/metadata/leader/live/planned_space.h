@@ -15,7 +15,11 @@ namespace storpool::metadata {
 // By disk; each has only its usable, stored and free bytes.
 using PlannedRooms = std::map<uint32_t, DiskRoom>;
 
-// Leaves out a disk that is down and is to hold nothing, and one whose data no report covers.
-PlannedRooms RoomsAsPlanned(const State& state, const LiveView& live);
+// How to count a table of which the leader has heard no mirror.
+enum class Unheard : uint8_t { kUnknown, kFullyWritten };
+
+// Leaves out a disk that is down and is to hold nothing, and one whose data is unknown.
+PlannedRooms RoomsAsPlanned(const State& state, const LiveView& live,
+                            Unheard unheard = Unheard::kUnknown);
 
 }  // namespace storpool::metadata
