@@ -105,22 +105,17 @@ void WhatIf::AddVolumes(const Loss& loss, const std::vector<Outcome>& worst,
 void WhatIf::AddCutOffHosts(const Loss& loss, const std::vector<Outcome>& outcomes,
                             WhatIfAnswer& answer) const {
   const Topology after = After(loss, Copies::kHoped);
-  // Copies that arrive meanwhile, or a daemon that returns, may favour the other end of a link.
+  // Copies that arrive meanwhile, or a daemon or link that returns, may favour the other end.
   const Voting voting(view_.metadata);
   const auto is_absent = [](const Voting::Part& part) {
-    return (part.is_voter && !part.votes) ||
+    return (part.is_voter && !part.votes) || part.unreached != 0 ||
            (part.daemon != nullptr && !part.daemon->witness() && !part.may_lead);
   };
   const bool is_unsettled =
       std::ranges::any_of(voting.parts(), is_absent) ||
-      std::ranges::any_of(*after.tables, [&](const auto& table) {
+      std::ranges::any_of(*after.tables, [this](const auto& table) {
         const auto& current = TopologyWith(Copies::kCurrent).tables->at(table.first).chains;
-        const auto is_all_current = [&](const Topology::Chain& later, const Topology::Chain& now) {
-          return (later.all & after.up & ~now.all) == 0;
-        };
-        const auto& planned = TopologyWith(Copies::kPlanned).tables->at(table.first).chains;
-        return !std::ranges::equal(planned, current, is_all_current) ||
-               !std::ranges::equal(table.second.chains, current, {}, &Topology::Chain::all,
+        return !std::ranges::equal(table.second.chains, current, {}, &Topology::Chain::all,
                                    &Topology::Chain::all);
       });
   for (const auto& [name, info] : hosts_) {

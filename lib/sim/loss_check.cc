@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "lib/sim/admin_commands.h"
 
 namespace storpool::sim {
@@ -181,6 +182,21 @@ bool TakesChanges(Cluster& cluster) {
   return cluster.Await(Duration::Seconds(3), [&] { return answer->came; }) && answer->status.ok();
 }
 
+// For the log: how many chains of each table have which members.
+std::string ChainsOf(Cluster& cluster) {
+  if (!cluster.metadata().running()) return "no leader";
+  std::map<std::string, int> kinds;
+  for (const auto& [id, chain] : cluster.metadata().leader().state().chains()) {
+    std::string text =
+        absl::StrCat("table ", id >> 16, " wants ", absl::StrJoin(chain.desired(), " "),
+                     chain.config().named().opened() ? ", is open with" : ", waits for");
+    for (const ChainMember& member : chain.config().named().members())
+      absl::StrAppend(&text, " ", member.disk(), " ", ChainRole_Name(member.role()));
+    ++kinds[text];
+  }
+  return absl::StrJoin(kinds, "; ", absl::PairFormatter(": "));
+}
+
 absl::Status Compare(HostCluster& hosts, const DrawnLoss& loss, const Comparison& comparison) {
   SP_RETURN_IF_ERROR(CompareData(hosts, loss, comparison));
   if (!hosts.cluster().site().seams.before_what_if && !hosts.cluster().site().seams.after_what_if) {
@@ -219,9 +235,16 @@ absl::Status CheckLoss(HostCluster& hosts, const DrawnLoss& loss, bool is_inform
   const std::string text =
       absl::StrCat("{", loss.request.ShortDebugString(), "} -> {", answer->ShortDebugString(), "}");
   hosts.cluster().site().log.Add("what if", text);
+  hosts.cluster().site().log.Add("chains", ChainsOf(hosts.cluster()));
   const absl::Status status =
       Compare(hosts, loss, {*answer, is_informed, counts, HostsDown(hosts.cluster())});
   if (status.ok()) return status;
+  if (hosts.cluster().metadata().ready()) {
+    const StatusAnswer now = StatusOf(hosts.cluster());
+    for (const Finding& finding : now.findings())
+      hosts.cluster().site().log.Add("finding", finding.text() + "; " + finding.cause());
+  }
+  hosts.cluster().site().log.Add("chains", ChainsOf(hosts.cluster()));
   return absl::InternalError(absl::StrCat("losses, ", status.message(), "; ", text));
 }
 

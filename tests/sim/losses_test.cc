@@ -77,8 +77,9 @@ TEST_P(LossesTest, LossesDoWhatWasSaid) {
   EXPECT_GE(std::min(all.promises, all.alarms), seeds.size());
 }
 
-TEST(LossRegressionTest, AHostThatIsCutOffMayLackOtherLinksToo) {
-  EXPECT_EQ(RunLosses(7010825, {}, /*verbose=*/false).status(), absl::OkStatus());
+TEST(LossRegressionTest, SeedsThatFoundFalsePromisesPass) {
+  for (const uint64_t seed : {7010825, 7020212, 7020273})
+    EXPECT_EQ(RunLosses(seed).status(), absl::OkStatus()) << "seed " << seed;
 }
 
 INSTANTIATE_TEST_SUITE_P(Parts, LossesTest, testing::Range<uint64_t>(0, kParts));

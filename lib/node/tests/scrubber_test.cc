@@ -192,6 +192,39 @@ TEST_F(ScrubberTest, MoreLostBlocksThanAreListedHoldUntilAScrubFindsNone) {
 }
 
 // As a bug would leave it: all that disk 2 has is right by its own checksums.
+TEST_F(ScrubberTest, LostBlocksThatReadsFindBeyondTheListAreFoundAgain) {
+  const std::vector<uint8_t> many = Bytes(2, 70);
+  ASSERT_EQ(client->Write(1, 100, many), wire::Result::kOk);
+  cluster.RunFor(Duration::Seconds(1));
+  Restart(2);
+  cluster.answers_for_line = true;
+  for (const uint16_t disk : {1, 2, 3}) Damage(disk, many);
+  for (uint32_t block = 100; block < 170; ++block)
+    ASSERT_EQ(client->Read(3, {block, 1}).result, wire::Result::kMediaError) << block;
+  cluster.RunFor(Duration::Seconds(3));
+  EXPECT_EQ(Said(3).lost_size(), 64);
+  EXPECT_TRUE(Said(3).more_lost());
+  ASSERT_EQ(client->Write(1, 100, Bytes(3, 64)), wire::Result::kOk);
+  cluster.RunFor(Duration::Seconds(30));
+  EXPECT_EQ(Said(3).lost_size(), 6);
+  EXPECT_FALSE(Said(3).more_lost());
+}
+
+TEST_F(ScrubberTest, AnIdleDriveThatReadsNothingFailsItsDisk) {
+  cluster.node(2).change_options = [](NodeOptions& o) {
+    o.check_drives_every = Duration::Seconds(5);
+  };
+  Restart(2);
+  env::MemoryDisk& disk = cluster.node(2).disk;
+  cluster.RunFor(Duration::Seconds(10));
+  disk.FailOperations(disk.operations(), 1, absl::DataLossError("one bad sector"));
+  cluster.RunFor(Duration::Seconds(10));
+  EXPECT_FALSE(cluster.node(2).log.Has("one bad sector"));
+  disk.FailOperations(disk.operations(), 1000, absl::DataLossError("no answer from the drive"));
+  cluster.RunFor(Duration::Seconds(6));
+  EXPECT_TRUE(cluster.node(2).log.Has("no answer from the drive"));
+}
+
 TEST_F(ScrubberTest, AMirrorThatDiffersIsToldUntilAScrubFindsItEqual) {
   cluster.answers_for_line = true;
   chunkstore::ChunkStore* store = nullptr;

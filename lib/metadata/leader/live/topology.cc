@@ -9,6 +9,7 @@
 #include "lib/metadata/state/chains/chains.h"
 #include "lib/metadata/state/chains/maintenance.h"
 #include "lib/metadata/state/chains/recovery.h"
+#include "lib/metadata/state/cluster/automatic_policy.h"
 #include "lib/metadata/state/cluster/sites.h"
 #include "lib/metadata/state/volumes/lines.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
@@ -74,10 +75,22 @@ Topology::Chain CopiesOfChain(const State& state, const LiveView& live, const Ch
   return chain;
 }
 
+// The minCopies that the automatic policy is about to give the default template, or 0. It does so
+// also if a loss has happened that is not noticed yet.
+uint32_t ComingMinCopies(const State& state) {
+  const std::optional<AdvancePolicy> step = NextPolicyStep(state.records());
+  return step ? step->min_copies() : 0;
+}
+
 std::map<uint32_t, Topology::Table> TablesOf(const State& state, const LiveView& live,
                                              Copies copies) {
   std::map<uint32_t, Topology::Table> tables;
   std::map<uint32_t, uint32_t> min_copies = MinCopiesOfTables(state);
+  if (const uint32_t coming = ComingMinCopies(state)) {
+    const uint32_t id = state.cluster().automatic().default_template();
+    uint32_t& copies_needed = min_copies[state.records().templates.Find(id)->table()];
+    copies_needed = std::max(copies_needed, coming);
+  }
   for (const auto& [id, known] : state.tables()) {
     const auto lineages = state.records().lines_on.find(known.id());
     tables[known.id()] = {
@@ -122,14 +135,17 @@ const std::vector<Topology::Use>& Topology::UsesOf(uint32_t table) const {
   if (known) return (*known)[table];
   std::map<uint32_t, std::vector<Use>>& all = known.emplace();
   if (state == nullptr) return all[table];
+  const uint32_t coming = ComingMinCopies(*state);
   for (const auto& [id, volume] : state->volumes()) {
     if (volume.deleted() && !volume.has_trash()) continue;
     const uint64_t chunks = (volume.size_bytes() + kChunkBytes - 1) / kChunkBytes;
     for (const uint64_t lineage : LineagesRead(state->records(), volume)) {
       const storpool::Table& on = *state->FindTable(state->FindLine(lineage)->table());
-      const uint32_t min_copies = lineage == volume.lineage() && !volume.deleted()
-                                      ? MinCopiesOf(state->records(), volume)
-                                      : 0;
+      const bool is_written =
+          lineage == volume.lineage() && !volume.deleted() && !volume.snapshot();
+      uint32_t min_copies = is_written ? MinCopiesOf(state->records(), volume) : 0;
+      if (is_written && volume.template_id() == state->cluster().automatic().default_template())
+        min_copies = std::max(min_copies, std::min(coming, on.replication()));
       all[on.id()].push_back({&volume, FirstChainOf(lineage, on.chains()),
                               static_cast<uint32_t>(std::min<uint64_t>(chunks, on.chains())),
                               std::max(min_copies, 1u)});
