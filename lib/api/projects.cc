@@ -112,6 +112,10 @@ StatusAnswer Admin::StatusOfProject(const std::string& project) const {
     answer.set_clients_up(answer.clients_up() + (live().client(client.id()).up ? 1 : 0));
   }
   health::AddHealthOfProject(leader_, project, clock_.Now(), answer);
+  if (StatusOfMetadata().stands_still()) {
+    answer.add_reasons(
+        "nothing can be changed now, and nothing fails over: tell the administrator");
+  }
   answer.set_healthy(answer.reasons().empty());
   answer.set_summary(absl::StrCat("project ", project, " of cluster ", answer.cluster_name(),
                                   answer.healthy() ? " healthy: " : " not healthy: ",

@@ -61,7 +61,7 @@ void AddLostSites(const HostsView& view, const Hosts& hosts, const metadata::Sit
   for (const auto& [site, other] : metadata::CutOffSites(view.leader.state(), view.leader.live())) {
     findings
         .Add(Finding::DEGRADED, "site-cut-off", site,
-             absl::StrCat(site, " does not reach ", other, ", and serves no volume meanwhile"))
+             absl::StrCat(site, " is cut off from ", other, ", and serves no volume meanwhile"))
         .Because("their nodes reach metadata, but not each other")
         .Until("the network between them works; its copies then catch up by themselves")
         .Remedy("repair the network between them, and check firewalls, routes and the MTU",

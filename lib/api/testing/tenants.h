@@ -65,6 +65,13 @@ class Tenants {
     Must("SettingsUpdate", "settings { trash_retention_seconds: 100000 }");
   }
 
+  // `group` outlives this.
+  void ShareLog(MetadataGroup& group) {
+    Admin::Self self;
+    self.group = &group;
+    admin_ = std::make_unique<Admin>(cluster.leader(), cluster.reactor.clock(), self);
+  }
+
   using Result = std::optional<absl::StatusOr<std::string>>;
   // `token`: empty for an admin.
   void Begin(const Message& request, const std::string& token, Result& result) {

@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "lib/api/testing/setup_fixture.h"
 #include "lib/api/testing/tenants.h"
 
 namespace storpool::api {
@@ -42,7 +43,16 @@ class ProjectStatusTest : public testing::Test, public Tenants {
     oldest.set_waits_for(wait);
     cluster.client(2).Say(message);
   }
+
+  Quorum quorum_;
 };
+
+TEST_F(ProjectStatusTest, MetadataThatStandsStillCounts) {
+  ShareLog(quorum_);
+  EXPECT_THAT(Said(), HasSubstr("healthy: true"));
+  quorum_.status.set_stands_still(true);
+  EXPECT_THAT(Said(), IsUnhealthy("nothing can be changed now"));
+}
 
 TEST_F(ProjectStatusTest, AFullDiskFailsWrites) {
   cluster.node(2).stored_bytes = cluster.node(2).disks[0].size_bytes();
