@@ -158,7 +158,7 @@ void Admin::Call(const DiskForgetRequest& request, Done<ChangeAnswer> done) {
         "shows what is left",
         {{"storpoolctl disk $0 forget force yes", request.disk()}}));
   }
-  if (const absl::Status needed = health::CheckIsNotLastGoodCopy(request.disk(), leader_);
+  if (const absl::Status needed = health::CheckMayBeGivenUp(request.disk(), leader_);
       !needed.ok() && !request.force()) {
     return done(remedy::Advise(needed, "if it is dead, '{words}' gives it up",
                                {{"storpoolctl disk $0 forget force yes", request.disk()}}));

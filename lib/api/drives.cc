@@ -120,7 +120,7 @@ void Admin::Call(const DiskRemoveRequest& request, Done<ChangeAnswer> done) {
         "disk ", id, " has the only copy of ", chains, " chains, or their other copies are down; ",
         way, "; after 'disk ", id, " remove force yes' their I/O blocks")));
   }
-  if (const absl::Status needed = health::CheckIsNotLastGoodCopy(id, leader_);
+  if (const absl::Status needed = health::CheckMayBeGivenUp(id, leader_);
       !needed.ok() && !request.force()) {
     return done(remedy::Advise(needed, remedy::Option("if it is dead, {}", {"force", "yes"})));
   }

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/health/disk_health.h"
+#include "lib/metadata/leader/live/topology.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/placement/locate.h"
@@ -26,14 +27,37 @@ std::set<uint32_t> DisksWithCopy(const metadata::State& state, uint32_t chain) {
   return disks;
 }
 
+// `unlisted`: the disks that have more lost blocks than they list.
+void AddUnlisted(const metadata::Leader& leader, const std::set<uint32_t>& unlisted,
+                 Damage& damage) {
+  const metadata::State& state = leader.state();
+  const metadata::Topology topology = TopologyOf(state, leader.live(), metadata::Copies::kPlanned);
+  for (const auto& [id, table] : *topology.tables) {
+    std::map<std::set<uint32_t>, std::vector<int8_t>> chains;  // by their other disks: 0 for each
+    for (uint32_t i = 0; i < table.chains.size(); ++i) {
+      std::set<uint32_t> others = DisksWithCopy(state, id << 16 | i);
+      if (std::erase_if(others, [&](uint32_t disk) { return unlisted.contains(disk); }) == 0)
+        continue;
+      if (!others.empty()) chains.try_emplace(others, table.chains.size(), 1).first->second[i] = 0;
+    }
+    for (const auto& [others, marks] : chains) {
+      for (const metadata::Topology::Use& use : topology.UsesOf(id)) {
+        if (metadata::LeastOn(use, marks, 0) == 0) damage.emplace(use.volume, others);
+      }
+    }
+  }
+}
+
 }  // namespace
 
 Damage DamageOf(const metadata::Leader& leader) {
   const metadata::State& state = leader.state();
   std::map<std::tuple<const Volume*, uint64_t, uint64_t>, std::set<uint32_t>> blocks;
+  std::set<uint32_t> unlisted;
   for (const auto& [id, record] : state.disks()) {
     const DiskRoom* room = leader.live().room(record.disk().id());
     if (room == nullptr) continue;
+    if (room->scrub().more_lost()) unlisted.insert(record.disk().id());
     for (const LostBlock& block : room->scrub().lost()) {
       const Volume* volume = OwnerOf(block, state);
       if (volume == nullptr) continue;
@@ -50,19 +74,39 @@ Damage DamageOf(const metadata::Leader& leader) {
   for (const auto& [block, others] : blocks) {
     if (!others.empty()) damage.emplace(std::get<0>(block), others);
   }
+  if (!unlisted.empty()) AddUnlisted(leader, unlisted, damage);
   return damage;
 }
 
 absl::Status CheckIsNotLastGoodCopy(uint32_t disk, const metadata::Leader& leader) {
   const metadata::DiskRecord* record = leader.state().FindDisk(disk);
   if (record == nullptr || record->disk().state() == Disk::UP) return absl::OkStatus();
+  // A disk that is not up cannot say whether its copy is good.
+  const auto is_up = [&leader](uint32_t id) {
+    return leader.state().FindDisk(id)->disk().state() == Disk::UP;
+  };
   for (const auto& [volume, others] : DamageOf(leader)) {
-    if (others != std::set{disk}) continue;
+    if (!others.contains(disk) || std::ranges::any_of(others, is_up)) continue;
     return metadata::Busy(absl::StrCat("disk ", disk,
                                        " may have the only good copy of a damaged block of ",
                                        metadata::Called(*volume), ": bring it back"));
   }
   return absl::OkStatus();
+}
+
+absl::Status CheckMayBeGivenUp(uint32_t disk, const metadata::Leader& leader) {
+  const metadata::DiskRecord* record = leader.state().FindDisk(disk);
+  if (record == nullptr || record->disk().state() == Disk::UP) return absl::OkStatus();
+  for (const auto& [id, other] : leader.state().disks()) {
+    if (other.disk().state() != Disk::UP || leader.live().room(other.disk().id()) != nullptr)
+      continue;
+    return metadata::BusyForNow(
+        absl::StrCat("disk ", id, " has not reported to this metadata leader yet"));
+  }
+  if (!MayBeNeeded(disk, leader.state(), {})) return CheckIsNotLastGoodCopy(disk, leader);
+  return metadata::Busy(absl::StrCat("disk ", disk,
+                                     " may be needed, because it has a copy of chains whose "
+                                     "current copies are all down: bring those back first"));
 }
 
 }  // namespace storpool::health

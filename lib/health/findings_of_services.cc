@@ -177,12 +177,16 @@ void AddUnreachedDaemon(const HostsView& view, const MetadataStatusAnswer::Daemo
   const auto& members = view.metadata.etcd();
   const auto member =
       std::ranges::find(members, daemon.name(), &MetadataStatusAnswer::EtcdMember::name);
-  if (missing == 0 || daemon.witness() || (member != members.end() && !member->answers())) return;
+  if (daemon.witness() || (member != members.end() && !member->answers())) return;
   std::vector<uint32_t> nodes;
   for (metadata::NodeSet rest = missing; rest != 0; rest &= rest - 1)
     nodes.push_back(metadata::FirstNode(rest));
+  // A client mostly shares the fault of its host's node.
+  const char* kind = nodes.empty() ? "client" : "node";
+  const std::vector<uint32_t> peers = nodes.empty() ? ClientsMissing(view, daemon) : nodes;
+  if (peers.empty()) return;
   const std::string who =
-      absl::StrCat(nodes.size() == 1 ? "node " : "nodes ", absl::StrJoin(nodes, ", "));
+      absl::StrCat(kind, peers.size() == 1 ? " " : "s ", absl::StrJoin(peers, ", "));
   findings
       .Add(Finding::WARNING, "metadata-link", "metadata daemon " + daemon.address(),
            absl::StrCat(who, " cannot reach the metadata daemon at ", daemon.address(),
@@ -190,7 +194,7 @@ void AddUnreachedDaemon(const HostsView& view, const MetadataStatusAnswer::Daemo
       .Because("connections to that port fail: they are blocked, or the daemon has just stopped")
       .Until("they succeed")
       .Remedy("open the port in the firewall, or fix the route; this command tests it",
-              {Do::REPAIR_NETWORK, "storpoolctl doctor"}, Subject("node", nodes.front()));
+              {Do::REPAIR_NETWORK, "storpoolctl doctor"}, Subject(kind, peers.front()));
 }
 
 }  // namespace

@@ -80,6 +80,18 @@ NodeSet NodesMissing(const HostsView& view, const MetadataStatusAnswer::Daemon& 
   return nodes;
 }
 
+std::vector<uint32_t> ClientsMissing(const HostsView& view,
+                                     const MetadataStatusAnswer::Daemon& daemon) {
+  std::vector<uint32_t> clients;
+  if (daemon.leads() || !daemon.runs()) return clients;
+  for (const auto& [id, client] : view.leader.state().clients()) {
+    const metadata::PeerFacts facts = view.leader.live().client(client.id());
+    if (facts.up && facts.unreached_daemons.contains(daemon.address()))
+      clients.push_back(client.id());
+  }
+  return clients;
+}
+
 WhatIf::WhatIf(const HostsView& view, const Hosts& hosts, Instant now)
     : view_(view),
       hosts_(hosts),
@@ -111,6 +123,13 @@ const Topology& WhatIf::TopologyWith(Copies copies) const {
     }
   }
   return topology;
+}
+
+bool WhatIf::IsAsNow(const Topology& other) const {
+  return std::ranges::all_of(*TopologyWith(Copies::kCurrent).tables, [&other](const auto& table) {
+    return std::ranges::equal(table.second.chains, other.tables->at(table.first).chains, {},
+                              &Topology::Chain::all, &Topology::Chain::all);
+  });
 }
 
 NodeSet WhatIf::NodesOf(const HostNames& hosts) const {
@@ -214,8 +233,11 @@ std::vector<WhatIf::Outcome> WhatIf::OutcomesOf(const Loss& loss, Copies copies)
     const NodeSet heard = seen.up;
     views.try_emplace(heard, host, std::move(seen));
   }
+  // Copies that come or go until the leader compares may make another one the best.
+  const bool may_compare = hands_over && views.size() > 1 &&
+                           (loss.links.empty() || IsAsNow(TopologyWith(Copies::kPlanned)));
   for (const auto& [heard, view] : views) {
-    if (hands_over && views.size() > 1 && NodesOf({view.first}) != 0)
+    if (may_compare && NodesOf({view.first}) != 0)
       best = std::max(best, metadata::BestGroup(view.second).rank.served());
   }
   std::vector<Outcome> outcomes;

@@ -87,6 +87,8 @@ class WhatIf {
   std::vector<Outcome> OutcomesOf(const Loss& loss, metadata::Copies copies) const;
   Outcome WithoutMetadata(const Loss& loss, metadata::Copies copies) const;
   bool IsAffected(const Outcome& outcome, int spare) const;
+  // Whether every chain lies on the nodes that have its current copies.
+  bool IsAsNow(const metadata::Topology& other) const;
   std::set<const Volume*> LosingLastGoodCopy(const Loss& loss) const;
   Effects EffectsOf(const Outcome& outcome) const;
   void AddVolumes(const Loss& loss, const std::vector<Outcome>& worst, WhatIfAnswer& answer) const;
@@ -107,6 +109,8 @@ bool IsCutOff(const HostsView& view, uint32_t node, Instant now);
 
 // The nodes that are up, and have said that they do not reach this daemon, which runs.
 metadata::NodeSet NodesMissing(const HostsView& view, const MetadataStatusAnswer::Daemon& daemon);
+std::vector<uint32_t> ClientsMissing(const HostsView& view,
+                                     const MetadataStatusAnswer::Daemon& daemon);
 
 // losses.cc
 // Corrects the outlook if metadata would have a next leader, but one that some nodes do not reach.

@@ -111,13 +111,19 @@ void WhatIf::AddCutOffHosts(const Loss& loss, const std::vector<Outcome>& outcom
     return (part.is_voter && !part.votes) || part.unreached != 0 ||
            (part.daemon != nullptr && !part.daemon->witness() && !part.may_lead);
   };
-  const bool is_unsettled =
-      std::ranges::any_of(voting.parts(), is_absent) ||
-      std::ranges::any_of(*after.tables, [this](const auto& table) {
-        const auto& current = TopologyWith(Copies::kCurrent).tables->at(table.first).chains;
-        return !std::ranges::equal(table.second.chains, current, {}, &Topology::Chain::all,
-                                   &Topology::Chain::all);
-      });
+  // Of several faults, the one that is noticed first favours its group.
+  const bool are_several =
+      loss.links.size() > 1 || !loss.hosts.empty() || !TopologyWith(Copies::kCurrent).cuts.empty();
+  const bool is_unsettled = (!loss.links.empty() && are_several) ||
+                            std::ranges::any_of(voting.parts(), is_absent) || !IsAsNow(after);
+  std::set<uint32_t> leaderless;  // clients that would not reach a daemon that may lead
+  const Voting left = VotingAfter(loss, voting);
+  const std::vector<const Voting::Part*> leaders = left.Leaders();
+  const auto leads = [](const Voting::Part* part) { return part->daemon->leads(); };
+  if (!loss.links.empty() || std::ranges::none_of(leaders, leads)) {
+    for (const Voting::Part* leader : leaders)
+      leaderless.insert_range(ClientsMissing(view_, *leader->daemon));
+  }
   for (const auto& [name, info] : hosts_) {
     if (loss.hosts.contains(name) || info.host().witness() || info.clients().empty()) continue;
     const NodeSet own = after.NodesOfHost(name);
@@ -139,7 +145,10 @@ void WhatIf::AddCutOffHosts(const Loss& loss, const std::vector<Outcome>& outcom
       return is_unheard || (misses & needed) != 0 || beyond.contains(outcome.leader) ||
              (own & outcome.unheard) != 0;
     };
-    if (std::ranges::any_of(outcomes, is_left_out)) answer.add_cut_off_hosts(name);
+    const auto is_leaderless = [&](uint32_t client) { return leaderless.contains(client); };
+    if (std::ranges::any_of(outcomes, is_left_out) ||
+        std::ranges::any_of(info.clients(), is_leaderless))
+      answer.add_cut_off_hosts(name);
   }
 }
 

@@ -183,7 +183,8 @@ void Scrubber::Report(DiskRoom& room) const {
   if (scrub.began_seconds() != 0 && room.stored_bytes() > scrub.done_bytes()) {
     scrub.set_left_bytes(room.stored_bytes() - scrub.done_bytes());
   }
-  for (const chunkstore::UncertainRange& range : disk_.store().Uncertain(kLostMax)) {
+  const std::vector<chunkstore::UncertainRange> uncertain = disk_.store().Uncertain(kLostMax);
+  for (const chunkstore::UncertainRange& range : uncertain) {
     const ChainHost* host = disk_.Find(range.chain);
     // Nobody reads from a mirror that is being resynced.
     if (host == nullptr || !host->replica().config().named.IsServing(disk_.id())) continue;
@@ -191,6 +192,7 @@ void Scrubber::Report(DiskRoom& room) const {
     block.set_lineage(range.chunk.lineage.value());
     block.set_offset_bytes(range.offset_bytes());
     block.set_uncertain_bytes(range.size_bytes());
+    if (uncertain.size() == kLostMax) scrub.set_more_lost(true);
   }
   for (const Flaw& flaw : lost_) {
     LostBlock& block = *scrub.add_lost();

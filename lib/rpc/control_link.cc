@@ -255,7 +255,6 @@ void ControlLink::Send(const ToMetadata& message) {
   who.set_takes_security_orders(options_.on_security_order != nullptr);
   who.set_takes_report_orders(options_.own_report != nullptr);
   history_.Complete(who);
-  is_node_ = who.has_node();
   may_visit_ = !who.client().leased();                   // Those are many, and short-lived.
   if (who.client().leased()) return call_->Send(hello);  // It has no id to keep over a restart.
   if (!host_slot_) {
@@ -381,7 +380,7 @@ void ControlLink::OnAddresses(const MetadataAddresses& message) {
   if (options_.on_learned) options_.on_learned(learned);
   history_.OnAddresses(learned);
   SendVisitor();
-  if (!is_node_) return;
+  if (!may_visit_) return;
   std::erase_if(followers_, [&](const auto& one) {
     const bool has_left = std::ranges::count(learned, one.first) == 0;
     // Another daemon may get its address.

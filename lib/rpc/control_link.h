@@ -93,14 +93,13 @@ class ControlLink final : public control::MetadataLink {
   env::Timer retry_;
   env::Timer silence_;  // since the last message, once there was an Alive
   int silences_ = 0;
-  // A node tells the leader which other daemons it could not follow.
+  // A node or a client without a lease tells the leader which other daemons it could not follow.
   struct Follower {
     std::unique_ptr<env::PortProbe> port;
     std::unique_ptr<PacketProbe> packets;
     bool is_reported = false;
   };
   std::map<std::string, Follower> followers_;  // by address
-  bool is_node_ = false;
   env::Timer try_followers_{reactor_, [this] { TryFollowers(); }};
   uint64_t call_number_ = 0;  // posts of an earlier call are recognized by it
   std::shared_ptr<Call> call_;

@@ -78,7 +78,7 @@ TEST_P(LossesTest, LossesDoWhatWasSaid) {
 }
 
 TEST(LossRegressionTest, SeedsThatFoundFalsePromisesPass) {
-  for (const uint64_t seed : {7010825, 7020212, 7020273})
+  for (const uint64_t seed : {7010825, 7020212, 7020273, 8020372, 8020529})
     EXPECT_EQ(RunLosses(seed).status(), absl::OkStatus()) << "seed " << seed;
 }
 

@@ -220,6 +220,55 @@ TEST_F(LossesTest, TheLastGoodCopyStillCountsWhileItsHostIsBeingReplaced) {
   EXPECT_EQ(Call<HostEnrollAnswer>(replace).status(), absl::OkStatus());
 }
 
+TEST_F(LossesTest, AnyBlockMayBeDamagedOnADiskThatHasMoreThanItLists) {
+  LayOut("---");
+  cluster.node(3).Kill(/*refused=*/true);
+  cluster.Run(Duration::Seconds(5));
+  for (const uint32_t node : {1, 2}) {
+    EXPECT_TRUE(WhatIf("hosts: 'c'")->survives());
+    ToMetadata message;
+    for (const uint32_t disk : {100 * node + 1, 100 * node + 2}) {
+      DiskRoom& room = *message.mutable_heartbeat()->add_disks();
+      room = *cluster.leader().live().room(disk);
+      room.mutable_scrub()->set_more_lost(true);
+    }
+    cluster.node(node).Say(message);
+  }
+  EXPECT_EQ(WhatIf("hosts: 'c'")->lose_data(), 1u);
+  EXPECT_THAT(
+      std::string(Call<ChangeAnswer>(Parsed<DiskForgetRequest>("disk: 301")).status().message()),
+      HasSubstr("only good copy"));
+}
+
+TEST_F(LossesTest, AnOlderCopyIsKeptWhileTheCurrentOnesCannotReportDamage) {
+  LayOut("---");
+  const auto forget = [this] {
+    return Call<ChangeAnswer>(Parsed<DiskForgetRequest>("disk: 301")).status();
+  };
+  for (const uint32_t node : {3, 2, 1}) {
+    cluster.node(node).Kill(/*refused=*/true);
+    cluster.Run(Duration::Seconds(5));
+  }
+  EXPECT_THAT(std::string(forget().message()), HasSubstr("may be needed"));
+  cluster.node(1).Start();
+  Settle();
+  EXPECT_EQ(forget(), absl::OkStatus());
+}
+
+TEST_F(LossesTest, AHostWithoutDisksThatDoesNotReachAFollowerIsNamed) {
+  LayOut("---");
+  cluster.AddClient(70, "hypervisor");
+  Settle();
+  ToMetadata message;
+  message.mutable_suspect()->set_address("b:7480");
+  message.mutable_suspect()->set_silent(true);
+  cluster.client(70).Say(message);
+  EXPECT_THAT(Status().warnings(),
+              testing::Contains(HasSubstr("client 70 cannot reach the metadata daemon at b:7480")));
+  EXPECT_THAT(WhatIf("hosts: 'a'")->cut_off_hosts(), ElementsAre("hypervisor"));
+  EXPECT_THAT(WhatIf("hosts: 'c'")->cut_off_hosts(), testing::IsEmpty());
+}
+
 TEST_F(LossesTest, DamageInASnapshotCountsForWhatReadsIt) {
   LayOut("---");
   ASSERT_TRUE(cluster.CreateVolume("other", "default").ok());

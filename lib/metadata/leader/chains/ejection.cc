@@ -35,9 +35,15 @@ void Ejection::OnNodeGone(uint32_t node, bool refused) {
 void Ejection::OnSuspect(const PeerState& peer, const Suspect& message) {
   const Instant now = context_.Now();
   const bool is_node = peer.kind == PeerKind::kNode;
-  if (is_node && message.node() == 0) {  // It is about another metadata daemon.
+  const std::string_view address = ReactorAddress::Parse(message.address()).node;
+  const auto about = std::ranges::find_if(state_.nodes(), [&](const auto& entry) {
+    return is_node ? entry.first == message.node() : entry.second.address() == address;
+  });
+  if (about == state_.nodes().end()) {  // It is about another metadata daemon.
     constexpr size_t kDaemonsMax = 16, kAddressBytesMax = 256;
-    std::set<std::string>& unreached = context_.live.FactsOfNode(peer.id).unreached_daemons;
+    std::set<std::string>& unreached =
+        (is_node ? context_.live.FactsOfNode(peer.id) : context_.live.FactsOfClient(peer.id))
+            .unreached_daemons;
     if (!message.silent()) {
       unreached.erase(message.address());
     } else if (unreached.size() < kDaemonsMax && message.address().size() <= kAddressBytesMax) {
@@ -45,11 +51,6 @@ void Ejection::OnSuspect(const PeerState& peer, const Suspect& message) {
     }
     return;
   }
-  const std::string_view address = ReactorAddress::Parse(message.address()).node;
-  const auto about = std::ranges::find_if(state_.nodes(), [&](const auto& entry) {
-    return is_node ? entry.first == message.node() : entry.second.address() == address;
-  });
-  if (about == state_.nodes().end()) return;
   const uint32_t node = about->second.id();
   if (is_node && node == peer.id) return;
   if (is_node) detection_.Suspected(node, now);

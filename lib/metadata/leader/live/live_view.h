@@ -48,7 +48,7 @@ struct PeerFacts {
   SecurityReport security;                              // of its last heartbeat
   // Of a node, as in its last heartbeat; none if its release does not say.
   std::optional<uint64_t> heard_nodes;
-  std::set<std::string> unreached_daemons;  // of a node: their addresses
+  std::set<std::string> unreached_daemons;  // their addresses
 };
 
 // From a client's registration or last heartbeat.

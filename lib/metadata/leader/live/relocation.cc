@@ -313,7 +313,9 @@ RelocationTurn TakeTurns(const State& state, const LiveView& live,
       (member ? begun : move).targets.push_back(disk);
     }
     if (!begun.targets.empty()) {
-      for (uint32_t disk : DisksOf(begun)) ++moving[disk];
+      const bool is_stuck = std::ranges::all_of(
+          begun.targets, [&](uint32_t disk) { return live.transfers().IsStuck(raw, disk); });
+      for (uint32_t disk : DisksOf(begun)) moving[disk] += is_stuck ? 0 : 1;
       for (uint32_t disk : begun.targets) arrives.emplace(disk, raw);
     }
     if (off && !record.urgent()) continue;

@@ -3,8 +3,8 @@
 //
 // A move: the chain gets the new member as syncing; it serves; then whoever is replaced leaves
 // (naming.h does these steps). What holds: no more than kChainMovesPerDisk moves at a time read
-// from or write to one disk; the most endangered chains come first; with the relocator off only
-// disks that are lost are replaced.
+// from or write to one disk, not counting those that are stuck; the most endangered chains come
+// first; with the relocator off only disks that are lost are replaced.
 #pragma once
 
 #include <cstdint>

@@ -15,6 +15,8 @@ namespace {
 constexpr Duration kRebuildDeadlineDefault = Duration::Seconds(int64_t{24} * 3600);
 // A session that has lasted this long is not one of a series that keeps failing.
 constexpr Duration kStableSession = Duration::Seconds(15);
+constexpr Duration kLingersAfter = Duration::Seconds(3);
+constexpr uint64_t kLastBlocksBytes = 1 << 20;
 constexpr double kRebuildBusyPercent = 50;
 
 using TargetsBySource = std::map<uint32_t, std::vector<uint32_t>>;
@@ -86,6 +88,7 @@ bool TransferWatch::Watched::Advance(const Transfer& transfer, Instant now) {
     session_since = now;
     session_least_left_bytes = UINT64_MAX;
   }
+  if (!last.is_reported || transfer.left_bytes < last.left_bytes) shrunk_at = now;
   last = transfer;
   if (!transfer.is_reported) return false;
   const uint64_t left_bytes = transfer.left_bytes;
@@ -111,7 +114,9 @@ void TransferWatch::Update(const std::vector<Transfer>& transfers, Instant now) 
     const std::pair key(transfer.chain, transfer.target);
     watched_.insert(ended.extract(key));
     Watched& watched = watched_.try_emplace(key, Watched{transfer, now, now, now}).first->second;
-    if (watched.Advance(transfer, now)) note_progress(transfer);
+    const bool advances = watched.Advance(transfer, now);
+    if (advances) note_progress(transfer);
+    watched.is_stuck = watched.is_stuck && !advances && transfer.is_running;
   }
   for (const auto& [key, watched] : ended) note_progress(watched.last);
   for (auto& [key, watched] : watched_) {
@@ -120,7 +125,15 @@ void TransferWatch::Update(const std::vector<Transfer>& transfers, Instant now) 
         targets.contains(transfer.target)) {
       watched.progress_at = now;
     }
+    const bool lingers = transfer.is_reported && transfer.left_bytes < kLastBlocksBytes &&
+                         now - watched.shrunk_at >= kLingersAfter;
+    if (lingers || now - watched.progress_at >= kStalledAfter) watched.is_stuck = true;
   }
+}
+
+bool TransferWatch::IsStuck(uint32_t chain, uint32_t target) const {
+  const auto found = watched_.find({chain, target});
+  return found != watched_.end() && found->second.is_stuck;
 }
 
 std::vector<Transfer> TransferWatch::Stalled(Instant now) const {

@@ -49,6 +49,10 @@ class TransferWatch {
   // Running transfers without progress that are not merely queued behind others.
   std::vector<Transfer> Stalled(Instant now) const;
 
+  // It puts no load on its disks: it has stalled, or lingers over its last blocks, as it does if
+  // they are damaged. That holds until it advances itself, whatever other transfers do.
+  bool IsStuck(uint32_t chain, uint32_t target) const;
+
   // Of the transfers that restore redundancy.
   struct Schedule {
     uint64_t left_bytes = 0;
@@ -66,6 +70,8 @@ class TransferWatch {
     Instant session_since;
     uint64_t least_left_bytes = UINT64_MAX;
     uint64_t session_least_left_bytes = UINT64_MAX;
+    Instant shrunk_at = since;  // its own bytes left, by however little
+    bool is_stuck = false;
 
     // True: it has made progress.
     bool Advance(const Transfer& transfer, Instant now);

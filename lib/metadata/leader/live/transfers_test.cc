@@ -106,6 +106,16 @@ TEST_F(TransfersTest, ShortSessionsThatCompleteChunksAreProgress) {
   EXPECT_EQ(stalled(), 0u);
 }
 
+TEST_F(TransfersTest, OneThatLingersOverItsLastBlocksIsStuckWhileOthersAdvance) {
+  Add(1, 2, 1000);
+  Add(1, 2, 4096);
+  Add(1, 2, kTerabyte);
+  Run(5, [&](int second) { Report(second, 1000); });
+  EXPECT_FALSE(watch.IsStuck(0, 2));
+  EXPECT_TRUE(watch.IsStuck(1, 2));
+  EXPECT_FALSE(watch.IsStuck(2, 2));  // It waits for its turn.
+}
+
 TEST_F(TransfersTest, WaitingForATurnIsNoStall) {
   Add(1, 2, 1000);
   Add(1, 3, 1000);

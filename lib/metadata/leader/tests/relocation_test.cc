@@ -222,6 +222,20 @@ TEST_F(RelocationTest, ADiskThatLeavesTheGroupIsEmptied) {
   EXPECT_EQ(cluster.FullyServing(3), 64u);
 }
 
+TEST_F(RelocationTest, MovesThatAreStuckDoNotHoldUpTheOthers) {
+  cluster.Standard(4, 2);
+  for (uint32_t id = 1; id <= 4; ++id) cluster.node(id).promotes = false;
+  ASSERT_TRUE(SoftEject(20, Disk::SOFT_EJECT_ON).ok());
+  const auto begun = [this] {
+    return std::ranges::count_if(cluster.state().chains(),
+                                 [](const auto& chain) { return IsMoving(chain.second); });
+  };
+  cluster.Run(Duration::Seconds(1));
+  const int64_t at_first = begun();
+  cluster.Run(TransferWatch::kStalledAfter + Duration::Seconds(3));
+  EXPECT_GT(begun(), at_first);
+}
+
 TEST_F(RelocationTest, ASoftEjectEmptiesTheDiskAndItsEndMovesNothingFurther) {
   cluster.Standard(4, 2);
   for (uint32_t id = 1; id <= 4; ++id) cluster.node(id).promotes = false;
