@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Searches for faults with fresh seeds: first in the simulator on all cores, then with chaos runs
-on real daemons, which need root. Installs missing packages and builds optimized programs first.
+and histories of repairs on real daemons, which need root. Installs missing packages and builds
+optimized programs first.
 
 Ends with a summary that says how to replay each failure. Ctrl-C stops the run and prints the
 summary; a second Ctrl-C kills what has not stopped yet.
@@ -24,11 +25,14 @@ ROOT = Path(__file__).resolve().parent.parent
 SIM = ROOT / ".bazel/bin/tests/sim/sim"
 CHAOS = ROOT / ".bazel/bin/tests/chaos/chaos"
 CHAOS_RUNFILES = ROOT / ".bazel/bin/tests/chaos/chaos.runfiles/storpool"
+HISTORIES = ROOT / ".bazel/bin/tests/histories/histories"
+HISTORIES_RUNFILES = ROOT / ".bazel/bin/tests/histories/histories.runfiles/storpool"
 # One chaos seed takes longer than this. Several shorter ones meet more sets of features.
 CHAOS_RUN_MINUTES = 4
 FAILURE = re.compile(r"seed \d+ FAILED; replay it with: ")
 SIM_RESULT = re.compile(r"\d+ seeds, \d+ failed")
 CHAOS_SEED = re.compile(r"seed \d+, features: ")
+HISTORIES_RESULT = re.compile(r"\d+ histories, \d+ failed")
 
 
 @dataclasses.dataclass
@@ -56,12 +60,12 @@ class Runner:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(self.group, number)
 
-    def run(self, name: str, program: Path, minutes: float, directory: Path,
+    def run(self, name: str, program: Path, length: str, directory: Path,
             noted: re.Pattern[str]) -> Result:
         """Passes the program's output on. Keeps the lines that match `noted`, and failures."""
-        print(f"\n=== {name}: {minutes:.3g} minutes", flush=True)
+        print(f"\n=== {name}: {length}", flush=True)
         details = []
-        with subprocess.Popen([program, f"--minutes={minutes:g}"], cwd=directory,
+        with subprocess.Popen([program, length], cwd=directory,
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, text=True, errors="replace",
                               start_new_session=True) as child:
@@ -87,15 +91,21 @@ def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--minutes", type=float, default=60, metavar="N",
-                        help="the length of the run, without the build (default: 60)")
+                        help="the length of the run, without the build and the histories "
+                             "(default: 60)")
     parser.add_argument("--chaos-minutes", type=float, metavar="N",
                         help="the part of it for chaos runs; the simulator gets the rest "
                              "(default: half, or none without root)")
+    parser.add_argument("--histories", type=int, metavar="N",
+                        help="how many histories of repairs follow; each takes some minutes "
+                             "(default: half as many as --minutes)")
     options = parser.parse_args()
     if not 0 < options.minutes < math.inf:
         parser.error("--minutes must be above 0")
     if not 0 <= (options.chaos_minutes or 0) <= options.minutes:
         parser.error("--chaos-minutes must be between 0 and --minutes")
+    if (options.histories or 0) < 0:
+        parser.error("--histories must not be negative")
     return options
 
 
@@ -118,8 +128,8 @@ def run_chaos(runner: Runner, minutes: float) -> list[Result]:
         share = (end - time.monotonic()) / 60 / (count - done)
         if runner.interrupted or share <= 0:
             break
-        results.append(runner.run(f"chaos {done + 1} of {count}", CHAOS, share, CHAOS_RUNFILES,
-                                  CHAOS_SEED))
+        results.append(runner.run(f"chaos {done + 1} of {count}", CHAOS, f"--minutes={share:g}",
+                                  CHAOS_RUNFILES, CHAOS_SEED))
     return results
 
 
@@ -131,8 +141,10 @@ def main() -> int:
     if chaos_minutes is None:
         chaos_minutes = options.minutes / 2 if is_root else 0
     sim_minutes = options.minutes - chaos_minutes
+    histories = int(options.minutes / 2) if options.histories is None else options.histories
     targets = ["//tests/sim"] * (sim_minutes > 0)
     targets += ["//tests/chaos"] * (chaos_minutes > 0 and is_root)
+    targets += ["//tests/histories"] * (histories > 0 and is_root)
     if not targets:
         print("long_run.py: nothing was run: chaos runs need root", file=sys.stderr)
         return 2
@@ -141,11 +153,16 @@ def main() -> int:
 
     runner, results = Runner(), []
     if sim_minutes > 0:
-        results.append(runner.run("simulator", SIM, sim_minutes, ROOT, SIM_RESULT))
+        results.append(runner.run("simulator", SIM, f"--minutes={sim_minutes:g}", ROOT, SIM_RESULT))
     if is_root:
         results += run_chaos(runner, chaos_minutes)
     elif options.chaos_minutes != 0:
         results.append(Result("chaos", "SKIPPED", ["it needs root, for its network namespaces"]))
+    if histories > 0 and not is_root:
+        results.append(Result("histories", "SKIPPED", ["they need root, for their loop devices"]))
+    elif histories > 0 and not runner.interrupted:
+        results.append(runner.run("histories", HISTORIES, f"--count={histories}",
+                                  HISTORIES_RUNFILES, HISTORIES_RESULT))
 
     print("\n=== summary")
     for result in results:

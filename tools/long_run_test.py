@@ -9,6 +9,7 @@ import unittest
 from pathlib import Path
 
 SIM, CHAOS = ".bazel/bin/tests/sim/sim", ".bazel/bin/tests/chaos/chaos"
+HISTORIES = ".bazel/bin/tests/histories/histories"
 AS_USER = ("import os, runpy, sys; os.geteuid = lambda: {}; del sys.argv[0]; "
            "runpy.run_path(sys.argv[0], run_name='__main__')")
 FAILURE = "seed 7 FAILED; replay it with: sim --seed=7"
@@ -21,7 +22,9 @@ class LongRunTest(unittest.TestCase):
             self.fake(path, "")
         self.fake(SIM, "echo '9 seeds, 0 failed'")
         self.fake(CHAOS, "echo 'seed 3, features: moves'")
-        (self.root / f"{CHAOS}.runfiles/storpool").mkdir(parents=True)
+        self.fake(HISTORIES, "echo '8 histories, 0 failed'")
+        for program in (CHAOS, HISTORIES):
+            (self.root / f"{program}.runfiles/storpool").mkdir(parents=True)
         shutil.copy(Path(__file__).with_name("long_run.py"), self.root / "tools")
 
     def fake(self, name, script):
@@ -47,25 +50,31 @@ class LongRunTest(unittest.TestCase):
 
     def test_the_minutes_are_divided(self):
         summary = self.summary(self.start("--minutes=16"), 0)
-        self.assertEqual(self.calls("bazel"), ["build //tests/sim //tests/chaos"])
+        self.assertEqual(self.calls("bazel"), ["build //tests/sim //tests/chaos //tests/histories"])
         self.assertEqual(self.calls("sim"), ["--minutes=8"])
         # The first run took no time, so the second gets all of it.
         self.assertEqual([round(float(call.split("=")[1])) for call in self.calls("chaos")], [4, 8])
         self.assertIn("simulator: passed\n  9 seeds, 0 failed\n", summary)
         self.assertIn("chaos 2 of 2: passed\n  seed 3, features: moves\n", summary)
+        self.assertEqual(self.calls("histories"), ["--count=8"])
+        self.assertIn("histories: passed\n  8 histories, 0 failed\n", summary)
 
     def test_the_run_goes_on_after_failures_and_lists_them(self):
         self.fake(SIM, f"echo '{FAILURE}'; exit 1")
         self.fake(CHAOS, "exit 3")
-        summary = self.summary(self.start("--minutes=6", "--chaos-minutes=5"), 1)
+        self.fake(HISTORIES, f"echo '{FAILURE}'; exit 1")
+        summary = self.summary(self.start("--minutes=6", "--chaos-minutes=5", "--histories=30"), 1)
         self.assertEqual(self.calls("sim"), ["--minutes=1"])
         self.assertIn(f"simulator: FAILED\n  {FAILURE}\n", summary)
         self.assertIn("chaos 2 of 2: FAILED\n  exit code 3", summary)
+        self.assertEqual(self.calls("histories"), ["--count=30"])
+        self.assertIn(f"histories: FAILED\n  {FAILURE}\n", summary)
 
     def test_without_root_the_simulator_gets_all_minutes(self):
         summary = self.summary(self.start("--minutes=2", user=1000), 0)
         self.assertEqual((self.calls("sim"), self.calls("chaos")), (["--minutes=2"], []))
         self.assertIn("chaos: SKIPPED\n  it needs root", summary)
+        self.assertIn("histories: SKIPPED\n  they need root", summary)
 
     def test_nothing_runs_after_wrong_options_or_a_failed_build(self):
         self.summary(self.start("--minutes=1", "--chaos-minutes=2"), 2)
@@ -80,7 +89,7 @@ class LongRunTest(unittest.TestCase):
         self.assertIn(f"{FAILURE}\n", run.stdout)
         run.send_signal(signal.SIGINT)
         self.assertEqual(self.summary(run, 1), f"simulator: FAILED\n  {FAILURE}\n")
-        self.assertEqual(self.calls("chaos"), [])
+        self.assertEqual((self.calls("chaos"), self.calls("histories")), ([], []))
 
 
 if __name__ == "__main__":

@@ -56,8 +56,8 @@ class Network:
     def __enter__(self):
         ip("link set lo up", "link add lan type bridge",
            f"address add {NETWORK}{OWN_NUMBER}/24 dev lan", "link set lan up")
-        for number, name in enumerate(self.names, 1):
-            self.hosts[name] = self._new_host(number)
+        for name in self.names:
+            self.add(name)
         for one, other in itertools.permutations(self.hosts.values(), 2):
             self.connect(one, other)
         return self
@@ -68,6 +68,11 @@ class Network:
             host.holder.kill()
             host.holder.communicate()
         ip("link delete lan")
+
+    def add(self, name: object) -> Host:
+        """A further host, which finds its neighbours by ARP."""
+        self.hosts[name] = self._new_host(len(self.hosts) + 1)
+        return self.hosts[name]
 
     def _new_host(self, number):
         holder = subprocess.Popen(dies_with_us(["unshare", "--net", "sh", "-c",
