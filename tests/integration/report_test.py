@@ -72,7 +72,7 @@ class ReportTest(SiteTest):
         subprocess.run([PATHS["storpoolctl"], "disk", "key", "generate", self.path("key")],
                        check=True)
         [first] = self.cluster(1, "encrypt", "recoveryKey", self.path("key"))
-        # Audit entries that cannot be written go to the daemon's log, with their requests.
+        # Audit entries that cannot be written go to the daemon's log.
         self.stop(first)
         os.remove(first.directory + "/metadata/audit.log")
         os.mkdir(first.directory + "/metadata/audit.log")

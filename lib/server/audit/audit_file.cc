@@ -94,9 +94,12 @@ void AuditFile::Write(std::string_view line) {
   if (written == std::ssize(line)) return;
   const absl::Status why = absl::ErrnoToStatus(written < 0 ? errno : ENOSPC, path_);
   file_.reset();
-  log_.Log(
-      env::LogLevel::kWarning, "audit",
-      absl::StrCat(why.message(), "; it lacks ", std::string(line.substr(0, line.size() - 1))));
+  // More people read that log, and the request and its error may have users' data.
+  const size_t request = line.find(R"(,"request":)");
+  log_.Log(env::LogLevel::kWarning, "audit",
+           absl::StrCat(why.message(), "; it lacks ",
+                        std::string(line.substr(0, std::min(request, line.size() - 1))),
+                        request == std::string_view::npos ? "" : "}"));
 }
 
 }  // namespace storpool::server

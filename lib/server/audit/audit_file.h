@@ -1,9 +1,9 @@
 // Where a metadata daemon writes its audit log: FOLDER/audit.log, for its owner only.
 //
 // Always holds: it takes a bounded room, since a full file becomes audit.log.1, and so on, and the
-// oldest goes; a line that cannot be written there goes to the daemon's log, and holds up no
-// change. Lines outlive the process at once, and a power cut once the kernel has written them. One
-// thread.
+// oldest goes; a line that cannot be written there holds up no change, and goes to the daemon's log
+// without its request. Lines outlive the process at once, and a power cut once the kernel has
+// written them. One thread.
 #pragma once
 
 #include <cstdint>

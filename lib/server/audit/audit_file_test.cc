@@ -87,6 +87,15 @@ TEST_F(AuditFileTest, WhatCannotBeWrittenIsLogged) {
   EXPECT_EQ(Text(""), "third\n");
 }
 
+TEST_F(AuditFileTest, TheDaemonsLogGetsNoRequest) {
+  std::filesystem::remove_all(folder_);
+  AuditFile(folder_, *this)
+      .Write(R"({"who":"me","command":"KeyValueChange","request":"value: 1","error":"not 1"})"
+             "\n");
+  EXPECT_TRUE(logged_.at(0).ends_with(R"(it lacks {"who":"me","command":"KeyValueChange"})"))
+      << logged_[0];
+}
+
 TEST_F(AuditFileTest, RefusalsAreLoggedSparingly) {
   env::ManualReactor reactor;
   env::SparingLog log(*this, reactor.clock());
