@@ -141,6 +141,7 @@ class DriveChange {
                              known->device().journal().empty())) {
       SP_RETURN_IF_ERROR(intake_.PlanJournal(list_, old()));
     }
+    SP_RETURN_IF_ERROR(intake_.CheckSettings(list_));
     return CheckGroups();
   }
 
@@ -303,6 +304,7 @@ absl::Status AddHostDisk(const HostLayout& layout, const embed::HostDrive& drive
         "set {}, or run '{command}'",
         {remedy::Setting("STORPOOL_NODE_DISK_KEY"), "storpoolctl disk protection encrypt off"});
   }
+  SP_RETURN_IF_ERROR(intake.CheckSettings(list));
   if (intake.disk().id != intake.id()) on_step(intake.DescribeFormatting());
   SP_RETURN_IF_ERROR(intake.Format());
   SP_RETURN_IF_ERROR(intake.WriteSettings(list));

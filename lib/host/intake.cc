@@ -187,7 +187,7 @@ absl::Status Intake::Format() {
   if (needs_key_) {
     env::PosixEntropy entropy;
     SP_RETURN_IF_ERROR(embed::CreateKeyFileIfMissing(key, entropy));
-    SP_RETURN_IF_ERROR(ChangeHostSettings(layout_, {{"STORPOOL_NODE_DISK_KEY", key}}));
+    SP_RETURN_IF_ERROR(WriteHostSettings(layout_, {{"STORPOOL_NODE_DISK_KEY", key}}));
   }
   if (plan_.config.disk_key == key) SP_RETURN_IF_ERROR(layout_.Give(key));
   SP_RETURN_IF_ERROR(Enroll(/*dry_run=*/false));
@@ -216,7 +216,7 @@ absl::Status Intake::AddJournal() const {
   return std::filesystem::is_regular_file(file, ignored) ? layout_.Give(file) : absl::OkStatus();
 }
 
-absl::Status Intake::WriteSettings(const DiskListAnswer& list) const {
+server::Settings Intake::SettingsForDrive(const DiskListAnswer& list) const {
   std::vector<std::string> paths = plan_.config.disks;
   // Other names of this drive go, and so do the names of disks that were pulled and forgotten.
   std::erase_if(paths, [&](const std::string& path) {
@@ -228,8 +228,19 @@ absl::Status Intake::WriteSettings(const DiskListAnswer& list) const {
     });
   });
   if (std::ranges::count(paths, disk().path) == 0) paths.push_back(disk().path);
-  if (paths == plan_.config.disks) return absl::OkStatus();
-  return ChangeHostSettings(layout_, {{"STORPOOL_NODE_DISKS", absl::StrJoin(paths, ",")}});
+  if (paths == plan_.config.disks) return {};
+  return {{"STORPOOL_NODE_DISKS", absl::StrJoin(paths, ",")}};
+}
+
+absl::Status Intake::CheckSettings(const DiskListAnswer& list) const {
+  server::Settings changes = SettingsForDrive(list);
+  if (needs_key_) changes["STORPOOL_NODE_DISK_KEY"] = layout_.disk_key();
+  return changes.empty() ? absl::OkStatus() : CheckHostSettings(layout_, changes);
+}
+
+absl::Status Intake::WriteSettings(const DiskListAnswer& list) const {
+  const server::Settings changes = SettingsForDrive(list);
+  return changes.empty() ? absl::OkStatus() : WriteHostSettings(layout_, changes);
 }
 
 absl::Status Intake::AskNode() const {

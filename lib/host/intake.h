@@ -31,6 +31,8 @@ class Intake {
                     bool is_held = false);
   absl::Status PlanJournal(const DiskListAnswer& list, const DiskInfo* old);
   absl::Status CheckKey(HostDaemons& daemons) const;
+  // Whether the daemons would start with what Format and WriteSettings set.
+  absl::Status CheckSettings(const DiskListAnswer& list) const;
 
   uint32_t id() const { return plan_.disk_ids.front(); }
   const HostDisk& disk() const { return plan_.disks.front(); }
@@ -48,6 +50,7 @@ class Intake {
   absl::Status Inspect(const DiskListAnswer& list, const DiskInfo* old);
   absl::Status CheckJournalIsFree(const DiskListAnswer& list);
   absl::Status Enroll(bool dry_run);
+  server::Settings SettingsForDrive(const DiskListAnswer& list) const;  // those that change
 
   const HostLayout& layout_;
   rpc::AdminClient& admin_;

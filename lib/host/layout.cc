@@ -166,6 +166,7 @@ absl::Status CheckNotOverridden(const HostLayout& layout, const server::Settings
 }
 
 absl::Status CheckHostSettings(const HostLayout& layout, const server::Settings& changes) {
+  for (const auto& [key, value] : changes) SP_RETURN_IF_ERROR(SettingLine(key, value).status());
   SP_RETURN_IF_ERROR(CheckNotOverridden(layout, changes));
   return CheckHostWouldStart(layout, {changes});
 }

@@ -126,6 +126,14 @@ class DriveChangesTest(SiteTest):
         self.refuses("ext4.*'erase'", f"disk 101 replace {used}")
         self.refuses("journal .*ext4.*'erase'", f"disk add {new} journal {used}")
         self.refuses("no placement group typo", f"disk add {new} group typo")
+        drop_in = pathlib.Path(host.directory, "storpool.conf.d", "own.conf")
+        drop_in.parent.mkdir()
+        for line, why in (("STORPOOL_NODE_SCRUB_DAYS=often", "storpool_node.* would not start"),
+                          (f"STORPOOL_NODE_DISKS={host.directory}.disk", "remove that line")):
+            drop_in.write_text(line + "\n")
+            self.refuses(why, f"disk add {new}")
+            self.assertEqual(os.stat(new).st_blocks, 0)
+        drop_in.unlink()
         self.refuses("is up at", f"disk 101 replace {host.directory}.disk erase")
         self.until("space is counted", lambda: self.tries(
             f"--dry-run disk 101 replace {self.path('small')} size 64M").returncode)
