@@ -17,6 +17,7 @@
 #include "lib/host/drive_copy.h"
 #include "lib/host/resumption.h"
 #include "lib/metadata/state/cluster/hosts.h"
+#include "lib/model/cluster_level.h"
 #include "lib/remedy/refusal.h"
 #include "lib/server/membership/port_probe.h"
 
@@ -75,6 +76,11 @@ absl::StatusOr<embed::ClusterFile> FindClusterFile(const HostLayout& layout,
   if (!options.cluster_file.empty()) return embed::LoadClusterFile(options.cluster_file);
   return embed::LoadClusterFile(layout.cluster_file)
       .value_or(embed::ClusterFile{.uuid = uuid, .name = "", .secret = ""});
+}
+
+// An earlier rebuild replaces the secret without a rotation, so its number does not tell.
+bool IsStillSealed(const metadata::Records& records) {
+  return records.cluster.level() >= model::kWholeCopyLevel && records.cluster.secret().empty();
 }
 
 HostListAnswer HostsOfRecords(const metadata::Records& records) {
@@ -139,6 +145,11 @@ absl::Status ReadFormerCluster(const HostLayout& layout, const HostSetupOptions&
   } else if (embed::KeysOf(cluster).back().number < found.rotated_to) {
     return absl::FailedPreconditionError(
         cluster.path + " is older than the last rotation of the secret; use a newer copy, or none");
+  } else if (!options.cluster_file.empty() && IsStillSealed(plan.copy->records)) {
+    return absl::FailedPreconditionError(
+        cluster.path +
+        " does not have the secret that these drives last ran with; use a copy that has, begin on "
+        "a host that was up until the end, or use none");
   }
   for (const std::string& missing : found.missing) {
     plan.warnings.push_back("these drives do not provide the " + missing);

@@ -80,6 +80,7 @@ class RebuildClusterTest(unittest.TestCase):
         self.io(one, "write -q -P 8 0 1M")
         time.sleep(2)  # for the copy of metadata on its disks
         self.switch_off(one)
+        former = shutil.copy(one.directory + "/cluster", self.folder + "/former")
         for host in one, two:
             shutil.rmtree(host.directory)
 
@@ -95,6 +96,15 @@ class RebuildClusterTest(unittest.TestCase):
         self.assertIn("late", str(self.ctl(new_one, "volume", "list")))
         self.io(new_one, "read -q -P 8 0 1M")
         self.io(new_one, "read -q -P 7 1M 3M")
+
+        time.sleep(2)  # for the copy, under the new secret
+        current = shutil.copy(new_two.directory + "/cluster", self.folder + "/current")
+        for host in new_one, new_two:
+            self.switch_off(host)
+            shutil.rmtree(host.directory)
+        with self.assertRaisesRegex(CommandFailed, "does not have the secret"):
+            new_two.start(*first, "clusterFile", former)
+        new_two.start(*first, "clusterFile", current)
 
 
 if __name__ == "__main__":
