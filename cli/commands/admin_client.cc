@@ -27,7 +27,8 @@ absl::Status FromApiError(const ApiError& error, absl::StatusCode code) {
 
 // gRPC's own failures, in words that name the remedy.
 std::string Explain(const rpc::CallOutcome& outcome, const std::string& request,
-                    const std::vector<std::string>& addresses, int64_t timeout) {
+                    const std::vector<std::string>& addresses, int64_t timeout,
+                    const std::string& last_resort) {
   const std::string& cause = outcome.error.descr();
   if (outcome.code == absl::StatusCode::kDeadlineExceeded) {
     return absl::StrCat("metadata at ", outcome.address, " has not answered within ", timeout,
@@ -46,7 +47,7 @@ std::string Explain(const rpc::CallOutcome& outcome, const std::string& request,
   }
   return absl::StrCat(
       "metadata at ", absl::StrJoin(addresses, ", "), " cannot be reached (", cause,
-      "): start storpool_metadata, or specify its address with --metadata=HOST:PORT");
+      "): start storpool_metadata, or specify its address with --metadata=HOST:PORT", last_resort);
 }
 
 const char* NameOf(absl::StatusCode code) {
@@ -159,7 +160,7 @@ absl::Status AdminClient::WithKey(const std::string& request, int64_t timeout_se
   if (outcome.ok()) return absl::OkStatus();
   if (!outcome.is_from_metadata) {
     outcome.error.set_name(NameOf(outcome.code));
-    outcome.error.set_descr(Explain(outcome, request, asked, timeout_seconds));
+    outcome.error.set_descr(Explain(outcome, request, asked, timeout_seconds, last_resort_));
   }
   return FromApiError(outcome.error, outcome.code);
 }

@@ -63,6 +63,9 @@ class AdminClient {
   // The last one that an answer had (api::WarningOf); empty if none had one.
   const std::string& warning() const { return warning_; }
 
+  // A further remedy for the error that metadata cannot be reached.
+  void set_last_resort(std::string text) { last_resort_ = std::move(text); }
+
   std::vector<std::string> addresses() const { return client_->addresses(); }
   // Calls only this daemon, with the same credentials.
   AdminClient At(const std::string& address) const { return {{address}, connect_, find_key_}; }
@@ -79,7 +82,7 @@ class AdminClient {
   const FindKey find_key_;
   const std::shared_ptr<rpc::Key> key_ = std::make_shared<rpc::Key>();  // for the next connection
   std::shared_ptr<rpc::AdminClient> client_;
-  std::string warning_;
+  std::string warning_, last_resort_;
 };
 
 }  // namespace storpool::cli

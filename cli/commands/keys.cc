@@ -13,6 +13,7 @@
 #include "lib/control/leader_search.h"
 #include "lib/embed/metadata_folder.h"
 #include "lib/env/tls/certificate_check.h"
+#include "lib/remedy/remedy.h"
 #include "lib/server/config/address_book.h"
 #include "lib/server/listeners/encryption.h"
 
@@ -109,6 +110,21 @@ std::shared_ptr<server::AddressBook> AddressBookOf(const Options& options, const
   return std::make_shared<server::AddressBook>(folder, credential, options.metadata);
 }
 
+// Empty unless `cluster create` or `cluster join` has set this host up with disks, and metadata may
+// run on another.
+std::string AdviceToContinue(const std::vector<std::string>& addresses, const World& world) {
+  if (world.Setting("STORPOOL_METADATA_STANDBY").empty() ||
+      world.Setting("STORPOOL_NODE_DISKS").empty() ||
+      addresses == std::vector{world.Setting("STORPOOL_METADATA_LISTEN")}) {
+    return "";
+  }
+  const std::string folder = world.Setting("STORPOOL_STATE_FOLDER");
+  const bool has_directory = world.Setting("STORPOOL_METADATA_STANDBY") == folder + "/cluster";
+  return absl::StrCat(
+      "; only if its hosts are lost for good and stay off, run 'storpoolctl cluster continue",
+      has_directory ? " directory " + remedy::ShellWord(folder) : "", "' here");
+}
+
 }  // namespace
 
 AdminClient AdminOf(const Options& options, World& world) {
@@ -134,7 +150,10 @@ AdminClient AdminOf(const Options& options, World& world) {
     book->Keep(server::ParseAddressList(absl::StrCat(answered, " ", all)));
     return control::MergeAddresses(book->learned(), options.metadata);
   };
-  return {control::MergeAddresses(book->learned(), options.metadata), world.connect, find, hooks};
+  AdminClient admin(control::MergeAddresses(book->learned(), options.metadata), world.connect, find,
+                    hooks);
+  admin.set_last_resort(AdviceToContinue(admin.addresses(), world));
+  return admin;
 }
 
 std::vector<std::string> ClusterFilePaths(const World& world) {

@@ -306,6 +306,20 @@ TEST_F(Transcript, TheNextAddressIsAskedIfOneDoesNotAnswer) {
       << err_.str();
 }
 
+TEST_F(Transcript, AHostThatCanContinueWithoutMetadataIsToldSo) {
+  settings_ = {{"STORPOOL_METADATA", "a:1"},
+               {"STORPOOL_METADATA_STANDBY", "/d/cluster"},
+               {"STORPOOL_NODE_DISKS", "/dev/sdb"},
+               {"STORPOOL_STATE_FOLDER", "/d"}};
+  for (const std::string own : {"a:1", "b:1"}) {
+    settings_["STORPOOL_METADATA_LISTEN"] = own;
+    admin_.unreachable_times = 1;
+    EXPECT_EQ(RunArguments({"status"}), kFailed);
+    EXPECT_EQ(err_.str().contains("'storpoolctl cluster continue directory /d'"), own == "b:1")
+        << err_.str();
+  }
+}
+
 TEST_F(Transcript, AnOlderReleaseIsNamedAsSuch) {
   admin_.older_release = true;
   EXPECT_EQ(RunArguments({"volume", "db1", "freeze"}), kFailed);
