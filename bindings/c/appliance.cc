@@ -268,6 +268,20 @@ int sp_appliance_continue_cluster(sp_appliance* appliance, const char* directory
   });
 }
 
+int sp_appliance_rebuild_cluster(sp_appliance* appliance, const char* directory,
+                                 const char* cluster_file, sp_rebuild_waiter wait, void* context) {
+  if (wait == nullptr) return Missing("wait");
+  return Start(appliance, directory, [=] {
+    host::HostSetupOptions setup = appliance->setup;
+    setup.rebuilds = true;
+    setup.cluster_file = Text(cluster_file);
+    return Appliance::OpenHost(
+        appliance->options, setup, [=](const std::string& token, const auto& absent) {
+          return wait(context, token.c_str(), absl::StrJoin(absent, ",").c_str()) != 0;
+        });
+  });
+}
+
 int sp_appliance_join_as_witness(sp_appliance* appliance, const char* directory,
                                  const char* token) {
   return Start(appliance, directory, [=] {

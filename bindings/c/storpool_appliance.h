@@ -78,7 +78,7 @@ int sp_appliance_replace_drive(sp_appliance* appliance, uint32_t old_disk, const
 typedef struct sp_replace_options {
   int force;   /* gives up an old disk that is out even if no other copy of its data is up */
   int dry_run; /* only checks */
-  /* Called on this thread during a drain, unless NULL. Returning 0 ends the wait with SP_EBUSY. */
+  /* Called on another thread during a drain, unless NULL. 0 ends the wait with SP_EBUSY. */
   int (*progress)(void* user, uint64_t bytes_left);
   void* user;
 } sp_replace_options;
@@ -139,6 +139,24 @@ int sp_appliance_join_as_witness(sp_appliance* appliance, const char* directory,
  */
 int sp_appliance_continue_cluster(sp_appliance* appliance, const char* directory,
                                   const char* without);
+
+/* `hosts`: those that are still awaited, separated by commas. Returns 0 to stop waiting. */
+typedef int (*sp_rebuild_waiter)(void* context, const char* token, const char* hosts);
+
+/*
+ * Brings a cluster back from this host's drives after all hosts have lost their directories, as
+ * "storpoolctl cluster rebuild" does. Call it on one host. No drive is erased, and the log names
+ * what may be lost. `cluster_file` is a copy of the former one; with NULL there is a new secret.
+ * The setting "force" does without those of the host's drives that are not listed.
+ *
+ * It returns when each other host with disks has called sp_appliance_join_cluster() with its
+ * drives. Until then it calls `wait` twice a second on another thread, with the token for that.
+ * SP_EBUSY: `wait` has returned 0, or a host of the cluster still answers. The same call finishes
+ * an interrupted one, and restarts the host later. If a host is permanently lost, call
+ * sp_appliance_continue_cluster() instead. A join waits 15 minutes at most for the other hosts.
+ */
+int sp_appliance_rebuild_cluster(sp_appliance* appliance, const char* directory,
+                                 const char* cluster_file, sp_rebuild_waiter wait, void* context);
 
 #define SP_JOIN_TOKEN_MAX 4097
 

@@ -114,6 +114,43 @@ TEST_F(HostsTest, OneContinuesWithoutTheOtherAndTheWitness) {
   EXPECT_EQ(ReadBlock(volume), Block('a'));
 }
 
+TEST_F(HostsTest, ThreeComeBackFromTheirDrives) {
+  {
+    const Appliance first = Start(1).value();
+    token_ = first.CreateJoinToken().value();
+    const Appliance second = Start(2).value(), third = Start(3).value();
+    const Volume volume = first.cluster().EnsureVolume("db", 64_MiB, "default").value();
+    volume.Open().value().Write(0, Block('a')).value();
+    Await([&] { return second.cluster().GetHealth().value().survives == "any one host"; });
+    std::this_thread::sleep_for(std::chrono::seconds(2));  // for the copy of metadata on the disks
+  }
+  for (const char* name : {"box1", "box2", "box3"}) std::filesystem::remove_all(Path(name));
+  const auto rebuild = [this](const RebuildOptions& how) {
+    return Appliance::RebuildCluster(Path("box1"), {Path("box1.disk")}, how, Options(1));
+  };
+  EXPECT_THAT(rebuild({}), FailsWith(ErrorCode::kBusy, "waits for the drives of box2, box3"));
+  {
+    std::future<Result<Appliance>> joins[2];
+    const auto join = [&](const std::string& token, const std::string& hosts) {
+      const int number = hosts == "box3" ? 3 : 2;  // The second waits for the third.
+      if (!joins[0].valid()) token_ = token;
+      if (!joins[number - 2].valid())
+        joins[number - 2] = std::async(std::launch::async, [=, this] { return Start(number); });
+      return true;
+    };
+    const Appliance first = rebuild({.on_wait = join}).value();
+    const Appliance second = joins[0].get().value(), third = joins[1].get().value();
+    const Volume volume = second.cluster().GetVolume("db").value();
+    volume.Open().value().Write(4_KiB, Block('b')).value();
+    Await([&] { return third.cluster().GetHealth().value().survives == "any one host"; });
+  }
+  auto starting = std::async(std::launch::async, [this] { return Start(2); });
+  const Appliance first = rebuild({}).value(), second = starting.get().value();
+  const Volume volume = first.cluster().GetVolume("db").value();
+  EXPECT_EQ(ReadBlock(volume), Block('a'));
+  EXPECT_EQ(ReadBlock(volume, 4_KiB), Block('b'));
+}
+
 TEST_F(HostsTest, ABadTokenChangesNothing) {
   EXPECT_THAT(Start(2).error().what(), testing::HasSubstr("token is invalid"));
   EXPECT_TRUE(std::filesystem::is_empty(Path("")));

@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <condition_variable>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -44,8 +45,13 @@ class Appliance {
   static absl::StatusOr<std::unique_ptr<Appliance>> Recover(const ApplianceOptions& options,
                                                             bool force);
   // Sets up or restarts a host, as `storpoolctl cluster create ... directory DIR` and `join` do.
+  // After a rebuild it waits for the other hosts with disks: as long as `on_wait` returns true, or
+  // without that for some minutes.
+  using OnWait =
+      std::function<bool(const std::string& token, const std::vector<std::string>& absent)>;
   static absl::StatusOr<std::unique_ptr<Appliance>> OpenHost(const ApplianceOptions& options,
-                                                             host::HostSetupOptions setup);
+                                                             host::HostSetupOptions setup,
+                                                             const OnWait& on_wait = nullptr);
   // Restarts a host as `storpoolctl cluster continue` does.
   static absl::StatusOr<std::unique_ptr<Appliance>> ContinueHost(const ApplianceOptions& options,
                                                                  std::vector<std::string> lost,

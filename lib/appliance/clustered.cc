@@ -2,6 +2,7 @@
 // directory is laid out as by `storpoolctl cluster create ... directory DIR`. An order to stop,
 // from a shutdown or a removal, counts as a failure.
 #include <algorithm>
+#include <chrono>
 #include <cstdio>
 #include <string>
 #include <string_view>
@@ -19,6 +20,7 @@
 #include "lib/host/continuation.h"
 #include "lib/host/disks.h"
 #include "lib/host/growth.h"
+#include "lib/host/rebuild.h"
 #include "lib/metadata/state/cluster/enrollment.h"
 #include "lib/remedy/refusal.h"
 #include "lib/server/membership/standby.h"
@@ -26,6 +28,10 @@
 
 namespace storpool::appliance {
 namespace {
+
+constexpr std::chrono::minutes kRestartWait{2}, kReturnWait{15};
+constexpr std::chrono::minutes kTokenRenewal{30};  // half of its lifetime
+constexpr int64_t kReturnPollMs = 500;
 
 class Clustered final : public Appliance, private host::HostDaemons {
  public:
@@ -44,7 +50,7 @@ class Clustered final : public Appliance, private host::HostDaemons {
   }
 
   // Setup takes the drives and keys of a newcomer. Those of a member may have changed.
-  absl::Status SetUp(host::HostSetupOptions setup) {
+  absl::Status SetUp(host::HostSetupOptions setup, const OnWait& on_wait) {
     is_member_ = host::PathExists(layout_.own_settings);
     if (!is_member_) {
       SP_RETURN_IF_ERROR(CheckMemory(options_.disks.size()));
@@ -69,6 +75,7 @@ class Clustered final : public Appliance, private host::HostDaemons {
     setup.on_warning = [this](const std::string& text) { Log(env::LogLevel::kWarning, text); };
     SP_RETURN_IF_ERROR(remedy::RenderForCaller(host::SetUpHost(layout_, setup, *this).status(),
                                                remedy::RunnerOfProcess()));
+    SP_RETURN_IF_ERROR(AwaitOtherHosts(on_wait));
     return FinishSetUp();
   }
 
@@ -101,6 +108,30 @@ class Clustered final : public Appliance, private host::HostDaemons {
   bool Owns(const Disk& disk) const override { return disk.node() == config_.id; }
 
  private:
+  // Until then metadata leases no client id, and ends no session of the predecessor.
+  absl::Status AwaitOtherHosts(const OnWait& on_wait) {
+    const rpc::Deadline deadline = admin_->Now() + (is_member_ ? kRestartWait : kReturnWait);
+    std::string token;
+    for (rpc::Deadline renew_at; host::AwaitsNodes(*admin_).value_or(false);) {
+      SP_ASSIGN_OR_RETURN(const auto absent, host::FindAbsentHosts(*admin_, config_.name));
+      if (on_wait && !absent.empty() && admin_->Now() >= renew_at) {
+        SP_ASSIGN_OR_RETURN(const auto made, admin_->Ask(JoinTokenCreateRequest()));
+        token = made.token();
+        renew_at = admin_->Now() + kTokenRenewal;
+      }
+      if (on_wait && !absent.empty() ? !on_wait(token, absent)
+                                     : !on_wait && admin_->Now() >= deadline) {
+        return absl::FailedPreconditionError(
+            absl::StrCat("restored metadata waits for the drives of ",
+                         absent.empty() ? "its hosts" : host::NameSome(absent),
+                         "; repeat the call, and let them join; if one is permanently lost, call "
+                         "ContinueCluster without it where metadata was restored"));
+      }
+      SP_RETURN_IF_ERROR(AwaitFailure(rpc::DeadlineIn(kReturnPollMs)));
+    }
+    return absl::OkStatus();
+  }
+
   // Its servers take the appliance's options, not the settings. Only the front ends can be wrong.
   absl::Status CheckWouldStart(const host::HostLayout&, const host::HostChange& change) override {
     embed::ClientServerOptions client = WithFrontEnds(ClientOptions());
@@ -251,9 +282,10 @@ absl::StatusOr<std::unique_ptr<Clustered>> MakeClustered(const ApplianceOptions&
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Appliance>> Appliance::OpenHost(const ApplianceOptions& options,
-                                                               host::HostSetupOptions setup) {
+                                                               host::HostSetupOptions setup,
+                                                               const OnWait& on_wait) {
   SP_ASSIGN_OR_RETURN(std::unique_ptr<Clustered> host, MakeClustered(options));
-  SP_RETURN_IF_ERROR(host->SetUp(std::move(setup)));
+  SP_RETURN_IF_ERROR(host->SetUp(std::move(setup), on_wait));
   return host;
 }
 

@@ -36,8 +36,8 @@ absl::StatusOr<metadata::DiskSummaries> Summarize(const ApplianceOptions& option
   if (all.disks().empty()) return failure;
   if (std::ranges::any_of(all.disks(), [](const auto& one) { return one.disk() > kNodeIdMax; })) {
     return absl::InvalidArgumentError(
-        "these disks belong to a host of a cluster: join it again with them, or if it was the only "
-        "one, see 'Rebuild metadata from the disks' in the manual");
+        "these disks belong to a host of a cluster: join it again with them, or if no host is "
+        "left, call RebuildCluster");
   }
   return all;
 }

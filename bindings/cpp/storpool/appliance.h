@@ -75,6 +75,13 @@ struct ReplaceOptions {
   std::function<bool(uint64_t bytes_left)> on_progress = nullptr;
 };
 
+struct RebuildOptions {
+  // Called twice a second on another thread while `hosts`, separated by commas, have yet to join
+  // with `token`; must not throw. False, or no function, ends the wait with kBusy.
+  std::function<bool(const std::string& token, const std::string& hosts)> on_wait = nullptr;
+  std::filesystem::path cluster_file = {};  // a copy of the former one; empty: a new secret
+};
+
 // Where an exported volume is; empty for a protocol that is not served.
 struct ExportedVolume {
   std::string volume, nbd_uri, iscsi_target, vhost_socket;
@@ -176,6 +183,26 @@ class Appliance {
     for (const std::string& host : lost) without += host + ",";
     return Start({}, options, [&](sp_appliance* handle) {
       return sp_appliance_continue_cluster(handle, directory.c_str(), without.c_str());
+    });
+  }
+  // Brings a cluster back from this host's drives after all hosts have lost their directories, like
+  // `storpoolctl cluster rebuild`. Call it on one host. No drive is erased, and the log names what
+  // may be lost. `options.force` does without those of the host's drives that are not listed.
+  //
+  // It returns when each other host with disks has called JoinCluster with its drives. kBusy:
+  // `on_wait` has returned false, or a host of the cluster still answers. The same call finishes an
+  // interrupted one, and restarts the host later. If a host is permanently lost, call
+  // ContinueCluster instead. A join waits 15 minutes at most for the other hosts.
+  static Result<Appliance> RebuildCluster(const std::filesystem::path& directory,
+                                          const std::vector<DiskPath>& disks,
+                                          RebuildOptions rebuild, const HostOptions& options = {}) {
+    const auto wait = [](void* context, const char* token, const char* hosts) noexcept -> int {
+      const auto& on_wait = static_cast<RebuildOptions*>(context)->on_wait;
+      return on_wait && on_wait(token, hosts);
+    };
+    return Start(disks, options, [&](sp_appliance* handle) {
+      return sp_appliance_rebuild_cluster(handle, directory.c_str(), rebuild.cluster_file.c_str(),
+                                          wait, &rebuild);
     });
   }
   // For JoinCluster on any number of hosts. It gives full access to the cluster.
