@@ -1,6 +1,7 @@
 #include "lib/placement/plan.h"
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 #include <utility>
 
@@ -111,6 +112,40 @@ Plan PlanTable(const std::vector<Disk>& disks, const Policy& policy,
     }
   }
   return planner.Finish();
+}
+
+std::map<size_t, Row> PlanExchange(const std::vector<Disk>& disks, const Policy& policy,
+                                   const std::vector<Chain>& chains, const Unevenness& sizes) {
+  const std::map<DiskId, Load> elsewhere;
+  Planner planner(disks, policy, chains, elsewhere, Ties::kShuffled);
+  planner.Repair();
+  std::map<DiskId, std::set<std::pair<uint64_t, size_t>>> held;  // bytes and chain
+  for (size_t i = 0; i < chains.size(); ++i) {
+    if (!planner.AtRest(i) || planner.IsMoving(i)) continue;
+    for (const DiskId disk : planner.rows()[i]) held[disk].emplace(sizes.chain_bytes[i], i);
+  }
+  std::vector<std::pair<DiskId, uint64_t>> targets(sizes.space.begin(), sizes.space.end());
+  std::ranges::stable_sort(targets, std::greater(), &std::pair<DiskId, uint64_t>::second);
+  const auto takes = [&planner](DiskId id) {
+    const Disk* disk = planner.spread().Find(id);
+    return disk != nullptr && disk->takes;
+  };
+  for (const DiskId from : sizes.filling | std::views::filter(takes)) {
+    for (const auto& [large_bytes, large] : held[from] | std::views::reverse) {
+      for (const auto& [to, space_bytes] : targets) {
+        if (space_bytes < large_bytes) break;
+        if (!takes(to) || !planner.MayMove(large, from, to)) continue;
+        for (const auto& [small_bytes, small] : held[to]) {
+          if (2 * small_bytes >= large_bytes) break;
+          if (!planner.MayMove(small, to, from)) continue;
+          planner.Move(large, from, to);
+          planner.Move(small, to, from);
+          return {{large, planner.rows()[large]}, {small, planner.rows()[small]}};
+        }
+      }
+    }
+  }
+  return {};
 }
 
 }  // namespace storpool::placement

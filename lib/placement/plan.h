@@ -36,4 +36,16 @@ struct Plan {
 Plan PlanTable(const std::vector<Disk>& disks, const Policy& policy,
                const std::vector<Chain>& chains, const std::map<DiskId, Load>& elsewhere);
 
+// PlanTable counts chains. Where they differ much in size, one disk fills while others are empty.
+struct Unevenness {
+  std::vector<uint64_t> chain_bytes;  // of each chain
+  std::vector<DiskId> filling;        // the most urgent first
+  std::map<DiskId, uint64_t> space;   // the bytes that other disks can take without filling
+};
+
+// Exchanges a large chain of a filling disk for another disk's chain of less than half its size, so
+// that the counts stay. Returns the two new rows by chain, or none. No chain may be moving.
+std::map<size_t, Row> PlanExchange(const std::vector<Disk>& disks, const Policy& policy,
+                                   const std::vector<Chain>& chains, const Unevenness& sizes);
+
 }  // namespace storpool::placement

@@ -289,6 +289,32 @@ TEST_F(PlanTest, ADiskThatHasNotDroppedTheChainIsNotAskedAgain) {
 
 // Whatever is changed, and planned anew after each move: the rules hold, no more is moved than the
 // first plan said, and in the end all is still.
+TEST_F(PlanTest, AFillingDiskExchangesALargeChainForASmallOne) {
+  Nodes(4);
+  const Policy policy = Same(2, {1, 2, 3, 4});
+  Settle(policy);
+  Unevenness sizes{std::vector(table.size(), 2 * kGiB), {DiskId(1)}, {{DiskId(4), 10 * kGiB}}};
+  EXPECT_TRUE(PlanExchange(disks, policy, table, sizes).empty());
+
+  size_t large = 0;
+  while (!std::ranges::contains(table.at(large).wanted, DiskId(1)) ||
+         std::ranges::contains(table[large].wanted, DiskId(4))) {
+    ++large;
+  }
+  sizes.chain_bytes[large] = 11 * kGiB;
+  EXPECT_TRUE(PlanExchange(disks, policy, table, sizes).empty());
+
+  sizes.chain_bytes[large] = 10 * kGiB;
+  const std::map<size_t, Row> rows = PlanExchange(disks, policy, table, sizes);
+  ASSERT_EQ(rows.size(), 2u);
+  for (const auto& [i, row] : rows) {
+    EXPECT_EQ(std::ranges::contains(row, DiskId(4)), i == large);
+    EXPECT_EQ(std::ranges::contains(row, DiskId(1)), i != large);
+    table[i] = {row, row, {}, {}};
+  }
+  EXPECT_EQ(Moved(Next(policy)), 0u);
+}
+
 TEST_F(PlanTest, RandomChangesSettle) {
   Random random(11);
   for (int round = 0; round < 25; ++round) {

@@ -12,7 +12,7 @@
 namespace storpool::metadata {
 namespace {
 
-constexpr Duration kPlanAgain = Duration::Seconds(2);
+constexpr Duration kPlanAgain = Duration::Seconds(2), kLookAtSpaceEvery = Duration::Seconds(10);
 
 }  // namespace
 
@@ -43,7 +43,14 @@ bool Relocator::MustPlan(const std::set<uint32_t>& gone) {
   now.formers = state_.formers().size();
   now.gone = gone;
   now.rooms = context_.live.rooms();
-  const bool again = !context_.live.relocation_blocked().empty() || !missing_.empty();
+  bool again = !context_.live.relocation_blocked().empty() || !missing_.empty();
+  if (context_.Now() >= look_at_space_) {
+    look_at_space_ = context_.Now() + kLookAtSpaceEvery;
+    again = again || std::ranges::any_of(state_.disks(), [this](const auto& one) {
+              const DiskRoom* room = context_.live.room(one.second.disk().id());
+              return room != nullptr && NeedsRelief(*room);
+            });
+  }
   if (now == planned_for_ && !(again && context_.Now() - planned_at_ >= kPlanAgain)) return false;
   planned_for_ = std::move(now);
   planned_at_ = context_.Now();

@@ -2,7 +2,7 @@
 // move are the naming's (5.7, 6.8).
 //
 // Invariant: a plan is made again when what it was made of has changed; and now and then while
-// something is to move, since room changes.
+// something is to move or a disk fills, since room changes.
 #pragma once
 
 #include <cstddef>
@@ -50,7 +50,7 @@ class Relocator {
   PlannedFor planned_for_;
   uint64_t places_generation_ = 0;
   size_t tables_ = 0;  // after the last command
-  Instant planned_at_;
+  Instant planned_at_, look_at_space_;
   std::map<uint32_t, uint32_t> to_split_;    // by table: its next size
   std::map<uint32_t, std::string> missing_;  // by table: what some chains lack; an alarm was raised
 };

@@ -1,6 +1,7 @@
 #include "lib/metadata/leader/live/relocation.h"
 
 #include <algorithm>
+#include <iterator>
 #include <tuple>
 
 #include "absl/strings/str_cat.h"
@@ -134,20 +135,25 @@ bool AvoidFullDisks(const State& state, const LiveView& live, const ChainSizes& 
   return has_any;
 }
 
-void PlanOne(const State& state, const LiveView& live, const ChainSizes& sizes, const Table& table,
-             const std::vector<placement::Disk>& disks, const std::set<uint32_t>& gone,
-             std::map<DiskId, placement::Load> elsewhere, RelocationPlan& plan) {
-  const absl::StatusOr<placement::Policy> policy = PolicyOf(state, table);
-  if (!policy.ok()) return;
+std::vector<placement::Chain> ChainsFor(const State& state, const Table& table) {
   std::vector<placement::Chain> chains;
-  for (uint32_t raw : state.ChainsOfTable(table.id())) {
-    TakeOutOfLoad(chains.emplace_back(ChainFor(*state.FindChain(raw))), elsewhere);
-  }
+  for (uint32_t raw : state.ChainsOfTable(table.id()))
+    chains.push_back(ChainFor(*state.FindChain(raw)));
   for (const auto& [key, former] : state.formers()) {
     if (former.chain() >> 16 != table.id()) continue;
     const uint32_t index = former.chain() & 0xffff;
     if (index < chains.size()) chains[index].barred.push_back(Id(former.disk()));
   }
+  return chains;
+}
+
+void PlanOne(const State& state, const LiveView& live, const ChainSizes& sizes, const Table& table,
+             const std::vector<placement::Disk>& disks, const std::set<uint32_t>& gone,
+             std::map<DiskId, placement::Load> elsewhere, RelocationPlan& plan) {
+  const absl::StatusOr<placement::Policy> policy = PolicyOf(state, table);
+  if (!policy.ok()) return;
+  const std::vector<placement::Chain> chains = ChainsFor(state, table);
+  for (const placement::Chain& chain : chains) TakeOutOfLoad(chain, elsewhere);
   placement::Plan next = placement::PlanTable(disks, *policy, chains, elsewhere);
   if (std::vector fitted = chains; AvoidFullDisks(state, live, sizes, table.id(), fitted)) {
     placement::Plan other = placement::PlanTable(disks, *policy, fitted, elsewhere);
@@ -175,7 +181,74 @@ void PlanOne(const State& state, const LiveView& live, const ChainSizes& sizes, 
   }
 }
 
+// Without what its chains have reserved, which on a small disk is much.
+uint64_t ReliefAboveBytes(const DiskRoom& room) {
+  return (room.stored_bytes() + room.free_bytes()) / 100 * (kDiskFillingPercent - 5);
+}
+
+// Without `chain_bytes`. It adds up the chains, because a disk's total has those that it drops.
+placement::Unevenness UnevennessOf(const State& state, const LiveView& live,
+                                   const ChainSizes& sizes) {
+  std::map<uint32_t, uint64_t> held;  // by disk
+  for (const auto& [raw, record] : state.chains()) {
+    for (uint32_t disk : ServingOf(Standing(record))) held[disk] += sizes.Of(record);
+  }
+  placement::Unevenness found;
+  for (const auto& [disk, bytes] : held) {
+    const DiskRoom* room = live.room(disk);
+    if (room == nullptr) continue;
+    if (!room->has_stored() && room->stored_bytes() > 0) return {};  // The sizes are guesses.
+    const uint64_t limit = ReliefAboveBytes(*room);
+    if (bytes > limit) found.filling.push_back(Id(disk));
+    if (bytes < limit) found.space[Id(disk)] = std::min(limit - bytes, SpaceForMoves(*room));
+  }
+  std::ranges::stable_sort(found.filling, {},
+                           [&live](DiskId disk) { return live.room(disk.value())->free_bytes(); });
+  return found;
+}
+
+// One exchange at a time, and only if the plan copies nothing else. A plan cancels an exchange that
+// has not begun, so this finds it again.
+void AddExchange(const State& state, const LiveView& live, const ChainSizes& sizes,
+                 const std::set<uint32_t>& gone, const std::set<uint32_t>& present,
+                 RelocationPlan& plan) {
+  placement::Unevenness uneven = UnevennessOf(state, live, sizes);
+  if (uneven.filling.empty() || uneven.space.empty()) return;
+  std::map<uint32_t, const ChainDesired*> changed;
+  for (const ChainDesired& one : plan.desired) changed[one.chain()] = &one;
+  std::map<uint32_t, placement::Row> rows;
+  for (const auto& [raw, record] : state.chains()) {
+    const auto chain = static_cast<uint32_t>(raw);
+    const auto& row = changed.contains(chain) ? changed[chain]->desired() : record.desired();
+    if (!std::ranges::is_permutation(row, ServingOf(Standing(record)))) return;
+    std::ranges::transform(row, std::back_inserter(rows[chain]), Id);
+  }
+  const std::vector<placement::Disk> disks = DisksFor(state, live, 0, gone, present);
+  for (const auto& [id, table] : state.tables()) {
+    const absl::StatusOr<placement::Policy> policy = PolicyOf(state, table);
+    if (!policy.ok()) continue;
+    std::vector<placement::Chain> chains = ChainsFor(state, table);
+    uneven.chain_bytes.clear();
+    for (uint32_t i = 0; i < chains.size(); ++i) {
+      chains[i].wanted = rows[table.id() << 16 | i];
+      uneven.chain_bytes.push_back(sizes.Of(*state.FindChain(table.id() << 16 | i)));
+    }
+    const auto exchange = placement::PlanExchange(disks, *policy, chains, uneven);
+    for (const auto& [i, row] : exchange) {
+      ChainDesired wanted;
+      wanted.set_chain(table.id() << 16 | static_cast<uint32_t>(i));
+      for (DiskId disk : row) wanted.add_desired(disk.value());
+      std::erase_if(plan.desired, [&](const auto& one) { return one.chain() == wanted.chain(); });
+      if (!std::ranges::equal(wanted.desired(), state.FindChain(wanted.chain())->desired()))
+        plan.desired.push_back(wanted);
+    }
+    if (!exchange.empty()) return;
+  }
+}
+
 }  // namespace
+
+bool NeedsRelief(const DiskRoom& room) { return room.stored_bytes() > ReliefAboveBytes(room); }
 
 uint64_t SpaceForMoves(const DiskRoom& room) {
   const uint64_t reserve = room.usable_bytes() / kRelocationReserveParts;
@@ -218,6 +291,7 @@ RelocationPlan PlanRelocation(const State& state, const LiveView& live,
     PlanOne(state, live, sizes, table, DisksFor(state, live, chain_bytes, gone, present), gone,
             load, plan);
   }
+  if (!state.cluster().relocator_off()) AddExchange(state, live, sizes, gone, present, plan);
   return plan;
 }
 

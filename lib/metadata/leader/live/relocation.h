@@ -28,6 +28,9 @@ struct RelocationPlan {
 RelocationPlan PlanRelocation(const State& state, const LiveView& live,
                               const std::set<uint32_t>& gone, const std::set<uint32_t>& present);
 
+// Whether a plan should try to relieve the disk. That begins before operators are warned.
+bool NeedsRelief(const DiskRoom& room);
+
 // What becomes of the chains of a disk that is out, once it is no longer waited for.
 struct RebuildProspect {
   uint32_t rebuilt = 0;
