@@ -88,12 +88,16 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
   health::Findings all =
       health::OfHistories(leader_, self_.address, view.metadata.folder());  // It explains others.
   all.Append(health::OfRollback(leader_));
+  health::Findings of_metadata =
+      health::WithStepsToGrow(view, hosts, health::OfMetadata(view.metadata));
+  // During a stall, the remedies of the other findings are refused.
+  if (view.metadata.stands_still()) all.Append(std::exchange(of_metadata, {}));
   health::AddSites(view, hosts, *answer.mutable_capacity());
   for (const health::Findings& more :
        {health::OfSites(what_if, hosts, answer.capacity()), nodes, disks, chains.dangers,
-        health::OfStalledResyncs(leader_, now), health::OfMetadata(view.metadata), kept,
-        health::OfLostRanges(leader_), chains.others, health::OfClients(view, hosts, answer), links,
-        OfIscsi(), health::OfStarvation(leader_), health::OfCapacity(leader_, answer),
+        health::OfStalledResyncs(leader_, now), of_metadata, kept, health::OfLostRanges(leader_),
+        chains.others, health::OfClients(view, hosts, answer), links, OfIscsi(),
+        health::OfStarvation(leader_), health::OfCapacity(leader_, answer),
         health::OfMaintenance(leader_, now), health::OfMoves(leader_),
         health::OfFills(leader_, now)}) {
     all.Append(more);

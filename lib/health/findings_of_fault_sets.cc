@@ -28,18 +28,14 @@ std::map<std::string, metadata::NodeSet> FaultSetsOf(const metadata::State& stat
   return fault_sets;
 }
 
-void RemedyByFaultSet(const Table& table, FindingDraft& draft) {
-  Steps steps = {Do::SUPPLY_DRIVE};
-  for (const std::string& group :
-       std::set{table.place_head(), table.place_all(), table.place_tail()}) {
-    steps.push_back({"storpoolctl placementGroup $0 addDisk DISK_ID", group});
-  }
-  draft
-      .Remedy(absl::StrCat("add a disk of another fault set: ", table.replication(),
-                           " fault sets with free space are needed"),
-              steps)
-      .Remedy("if a host is in the wrong rack, correct that with 'host NAME rack RACK'",
-              {"storpoolctl host list"});
+void RemedyByFaultSet(const metadata::State& state, const Table& table, FindingDraft& draft) {
+  RemedyByOtherDomain(state, FaultSetsOf(state),
+                      {table.place_head(), table.place_all(), table.place_tail()},
+                      absl::StrCat("add a disk of another fault set: ", table.replication(),
+                                   " fault sets with free space are needed"),
+                      draft);
+  draft.Remedy("if a host is in the wrong rack, correct that with 'host NAME rack RACK'",
+               {"storpoolctl host list"});
 }
 
 // Under the automatic policy, a cluster that is too small to separate the copies is still healthy.
@@ -99,7 +95,7 @@ Findings OfFaultSets(const WhatIf& what_if) {
       draft.Remedy("wait; this command shows the time left",
                    {Do::WAIT, "storpoolctl governor status"});
     } else {
-      RemedyByFaultSet(table, draft);
+      RemedyByFaultSet(state, table, draft);
     }
   }
   return findings;

@@ -1,4 +1,5 @@
 // Findings about hosts that are down or being removed, and the host names in all other findings.
+#include <algorithm>
 #include <map>
 #include <set>
 #include <string>
@@ -52,6 +53,26 @@ void AddRemediesForLostHost(const metadata::State& state, const HostInfo& host,
     draft.Remedy("if it is permanently lost, remove it, and join another",
                  {{"storpoolctl host $0 remove force", name}});
   }
+}
+
+void AddStepsToGrow(const metadata::State& state, const Hosts& hosts, FindingDraft draft) {
+  size_t storage_hosts = 0;
+  bool has_witness = false;
+  for (const auto& [name, info] : hosts) {
+    const Host& host = info.host();
+    if (host.state() != Host::ACTIVE || !host.has_enrollment()) continue;
+    storage_hosts += !host.enrollment().disks().empty();
+    has_witness = has_witness || host.witness();
+    if (!host.witness() || info.status() != HostInfo::DOWN) continue;
+    draft.Remedy("start the witness " + name,
+                 {Do::REPAIR_HOST, {Do::RESTART, {remedy::kMetadata, remedy::kClient}}},
+                 "host " + name);
+    AddRemediesForLostHost(state, info, draft);
+  }
+  if (storage_hosts == 2 && !has_witness)
+    draft.Remedy("get a token, and join a witness", StepsToJoinWitness());
+  if (storage_hosts == 1 || (storage_hosts == 2 && !has_witness))
+    draft.Remedy("get a token, and join a host with disks", StepsToJoinWithDisks(state));
 }
 
 // `node` is its "node-down", or else its first finding; `secret` its "secret-missed", or nullptr.
@@ -119,6 +140,23 @@ Findings OfHostRemovals(const Hosts& hosts) {
                            : "wait; this command shows the progress",
                 {{"storpoolctl host $0 remove", name}})
         .Remedy("keep the host", {{"storpoolctl host $0 cancelRemove", name}});
+  }
+  return findings;
+}
+
+Findings WithStepsToGrow(const HostsView& view, const Hosts& hosts, const Findings& of_metadata) {
+  const auto gets_token = [](const Finding& finding) {
+    return !finding.remedies().empty() && finding.remedies(0).steps_size() == 1 &&
+           std::ranges::contains(finding.remedies(0).steps(0).words(), "token");
+  };
+  Findings findings;
+  for (Finding finding : of_metadata.all()) {
+    if (view.metadata.daemons_size() == 1 && gets_token(finding)) {
+      Finding steps;
+      AddStepsToGrow(view.leader.state(), hosts, FindingDraft(steps));
+      if (!steps.remedies().empty()) *finding.mutable_remedies() = steps.remedies();
+    }
+    findings.Append(std::move(finding));
   }
   return findings;
 }

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "lib/health/host_remedies.h"
 #include "lib/health/sites.h"
 #include "lib/metadata/state/chains/accepted_risks.h"
 #include "lib/metadata/state/chains/placing.h"
@@ -65,18 +66,19 @@ void AddAcceptance(const Risk& risk, FindingDraft& draft) {
   draft.Remedy("if that is intended, accept the risk", steps);
 }
 
-void AddRemediesOfRisk(const Risk& risk, bool loses_data, bool is_spread, FindingDraft& draft) {
+void AddRemediesOfRisk(const Risk& risk, const NodesByDomain& domains, bool loses_data,
+                       bool is_spread, FindingDraft& draft) {
   const auto [noun, name] = risk.Owner();
   if (!loses_data) {
     draft.Remedy("accept writes to the copies that remain",
                  {{"storpoolctl template $0 update minCopies 1",
                    risk.own() != nullptr ? name : "TEMPLATE"}});
   } else if (risk.table.replication() > 1 || !is_spread) {
-    draft.Remedy(absl::StrCat("add disks of another ", risk.kind,
-                              risk.table.replication() > 1 ? "; the copies then spread"
-                                                           : "; then keep more copies"),
-                 {Do::SUPPLY_DRIVE,
-                  {"storpoolctl placementGroup $0 addDisk DISK_ID", risk.table.place_tail()}});
+    RemedyByOtherDomain(risk.what_if.view().leader.state(), domains, {risk.table.place_tail()},
+                        absl::StrCat("add disks of another ", risk.kind,
+                                     risk.table.replication() > 1 ? "; the copies then spread"
+                                                                  : "; then keep more copies"),
+                        draft);
   } else if (risk.own() != nullptr) {
     draft.Remedy("keep more copies", {{"storpoolctl template $0 update replication $1 propagate",
                                        name, std::max(2u, risk.own()->replication())}});
@@ -189,7 +191,7 @@ bool AddRisk(const Risk& risk, const NodesByDomain& domains, Findings& findings)
                    : absl::StrCat("its placement groups do not let its copies spread over ",
                                   risk.kind, "s"))
       .Until("it would survive that, or the risk is accepted");
-  AddRemediesOfRisk(risk, loses_data, exposed.domains.size() > 1, draft);
+  AddRemediesOfRisk(risk, domains, loses_data, exposed.domains.size() > 1, draft);
   return true;
 }
 

@@ -25,6 +25,37 @@ Steps StepsToJoinWithDisks(const metadata::State& state, const std::string& site
 
 Steps StepsToJoinWitness() { return {kGetToken, "storpoolctl cluster join TOKEN witness"}; }
 
+void RemedyByOtherDomain(const metadata::State& state,
+                         const std::map<std::string, metadata::NodeSet>& domains,
+                         const std::set<std::string>& groups, const std::string& text,
+                         FindingDraft& draft) {
+  metadata::NodeSet in_groups = 0, elsewhere = 0;
+  bool needs_encryption = false;
+  for (const auto& [id, group] : state.groups()) {
+    if (!groups.contains(group.name())) continue;
+    needs_encryption = needs_encryption || group.encrypted_only();
+    for (const uint32_t disk : group.disks()) {
+      const metadata::DiskRecord* record = state.FindDisk(disk);
+      if (record != nullptr) in_groups |= metadata::OnlyNode(record->disk().node());
+    }
+  }
+  for (const auto& [name, nodes] : domains) elsewhere |= (nodes & in_groups) == 0 ? nodes : 0;
+  for (const auto& [id, record] : state.disks()) {
+    const Disk& disk = record.disk();
+    if ((metadata::OnlyNode(disk.node()) & elsewhere) == 0 || disk.state() != Disk::UP ||
+        disk.soft_eject() != Disk::SOFT_EJECT_OFF) {
+      continue;
+    }
+    Steps steps;
+    for (const std::string& group : groups)
+      steps.push_back({"storpoolctl placementGroup $0 addDisk $1", group, id});
+    if (!needs_encryption || record.device().encrypted()) draft.Remedy(text, steps);
+    draft.RemedyByDisk(state, disk.node(), {groups.begin(), groups.end()});
+    return;
+  }
+  draft.Remedy(text + "; get a token, and join a host there", StepsToJoinWithDisks(state));
+}
+
 Steps StepsToReplaceHost(const metadata::State& state, const std::string& name) {
   const Host* host = metadata::FindHost(state.records(), name);
   if (state.cluster_level() < metadata::kReplacementLevel || host == nullptr ||

@@ -141,10 +141,13 @@ void AddDrain(const metadata::Leader& leader, const std::string& host, HostRemov
     std::set<std::string> absent = AwaitedDisks(state, *chain);
     all_wait = all_wait && !absent.empty();
     // A chain that only drops its copy here needs no other disk, whatever blocks other tables.
+    const auto serves_elsewhere = [&](uint32_t id) {
+      const metadata::DiskRecord* record = state.FindDisk(id);
+      return !disks.contains(id) && record != nullptr && record->disk().state() == Disk::UP;
+    };
     const bool drops =
         chain->config().named().chain() >> 16 == shrinks ||
-        (chain->arriving().empty() &&
-         std::ranges::find_first_of(chain->desired(), disks) == chain->desired().end());
+        (chain->arriving().empty() && std::ranges::all_of(chain->desired(), serves_elsewhere));
     moves = moves || (!down && absent.empty() && (drops || metadata::IsMoving(*chain)));
     awaited.merge(absent);
     is_down = is_down || down;

@@ -60,6 +60,8 @@ RemovalPlan PlanRemoval(const HostsView& view, const Host& host);
 
 // findings_of_hosts.cc
 Findings OfHostRemovals(const Hosts& hosts);
+// If metadata has one daemon, completes the remedy of that finding by what these hosts lack.
+Findings WithStepsToGrow(const HostsView& view, const Hosts& hosts, const Findings& of_metadata);
 // Adds the hosts of subjects, to the texts only if there are several hosts, and renders remedies.
 Findings WithHostNames(const Machines& machines, const Hosts& hosts, const Findings& findings);
 // Adds "host-down" for each host whose daemons are all down, and marks what follows from that as

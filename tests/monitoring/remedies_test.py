@@ -187,7 +187,7 @@ class RemediesTest(RemedyCase):
         self.assertIn("rack1", self.newcomer.apply(kind, "wrong rack"))
         qemu_io(cluster, VOLUME, "write 1M 30M")
         cluster.ctl("mgmtConfig backgroundLimit 1M")
-        self.newcomer.apply(kind, "another fault set", DISK_ID="301")
+        self.newcomer.apply(kind, "another fault set")
         self.await_listed(kind, "(rebuild|relocation)")
         cluster.ctl("mgmtConfig backgroundLimit -")
         self.await_end(kind)

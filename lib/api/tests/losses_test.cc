@@ -372,6 +372,21 @@ TEST_F(LossesTest, TheRemedyOfARiskTakesNoCopyAway) {
               ElementsAre("storpoolctl template u update replication 3 propagate"));
 }
 
+TEST_F(LossesTest, TheRemedyOfAGroupInOneSiteNamesADiskOfTheOther) {
+  LayOut("xxy");
+  ASSERT_EQ(Change<PlacementGroupUpdateRequest>("name: 'g' add_disks: [101, 201]"),
+            absl::OkStatus());
+  ASSERT_EQ(Change<TemplateCreateRequest>("name: 'u' replication: 2 place_all: 'g'"),
+            absl::OkStatus());
+  ASSERT_TRUE(cluster.CreateVolume("w", "u").ok());
+  const StatusAnswer status = Status();
+  const auto risk = std::ranges::find(status.findings(), "data-at-risk", &Finding::kind);
+  ASSERT_NE(risk, status.findings().end());
+  EXPECT_THAT(risk->remedies(0).commands(),
+              ElementsAre("storpoolctl placementGroup g addDisk 301"));
+  EXPECT_EQ(risk->remedies(1).host(), "c");
+}
+
 // The leader hears neither b nor, through b, the leader of etcd.
 TEST_F(LossesTest, ACutInOneDirectionIsNoReasonToRestartTheLeader) {
   LayOut("---");
