@@ -1,4 +1,5 @@
-// Runs the simulated operator on a range of seeds: repairs FIRST COUNT [notes | log] [FAULT...].
+// Runs the simulated operator on a range of seeds: repairs FIRST COUNT [notes | log] [aged]
+// [FAULT...].
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
@@ -10,7 +11,7 @@
 
 int main(int argc, char** argv) {
   if (argc < 3) {
-    std::fprintf(stderr, "Usage: repairs FIRST_SEED COUNT [notes | log] [FAULT...]\n");
+    std::fprintf(stderr, "Usage: repairs FIRST_SEED COUNT [notes | log] [aged] [FAULT...]\n");
     return 2;
   }
   const uint64_t first = std::strtoull(argv[1], nullptr, 10);
@@ -22,6 +23,8 @@ int main(int argc, char** argv) {
     const auto* const name = std::ranges::find(kFaultNames, word);
     if (name != std::end(kFaultNames)) {
       options.faults.push_back(static_cast<storpool::sim::Fault>(name - kFaultNames));
+    } else if (word == "aged") {
+      options.is_aged = true;
     } else if (word == "notes" || word == "log") {
       (word == "log" ? options.verbose : shows_notes) = true;
     } else {

@@ -1,6 +1,7 @@
 #include "tests/repairs/repair_run.h"
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <vector>
 
@@ -58,7 +59,8 @@ Plan DrawPlan(Random& random, const std::vector<Fault>& faults) {
 class RepairRun {
  public:
   RepairRun(uint64_t seed, const RepairOptions& options)
-      : random_(seed ^ 0x7e9a1e),
+      : is_aged_(options.is_aged),
+        random_(seed ^ 0x7e9a1e),
         plan_(DrawPlan(random_, options.faults)),
         machines_(
             seed, plan_.machines, {},
@@ -114,11 +116,38 @@ class RepairRun {
       SP_RETURN_IF_ERROR(Attach(name));
       guests_.at(name).WriteEachChunk();
     }
+    if (is_aged_) SP_RETURN_IF_ERROR(Age());
     SP_RETURN_IF_ERROR(operator_.Repair([](const Finding&) { return false; }));
     SP_ASSIGN_OR_RETURN(const StatusAnswer status, terminal_.admin().Ask(StatusRequest()));
     survival_ = status.survival();
     if (operator_.steps() == 0 && survival_.any_host()) return absl::OkStatus();
     return absl::InternalError("the new cluster is not protected");
+  }
+
+  // The guests' writes then lie in several layers, and on disks to which they have moved.
+  absl::Status Age() {
+    for (int round = 1; round <= 3; ++round) {
+      machines_.Pass(Duration::Seconds(3));
+      const std::string volume = std::array{"a", "b", "moved"}[random_.Below(3)];
+      const std::string snapshot = absl::StrCat(volume, round);
+      std::vector<std::string> lines = {absl::StrCat("volume ", volume, " snapshot ", snapshot)};
+      if (random_.OneIn(1, 2))
+        lines.push_back(absl::StrCat("volume clone", round, " create parent ", snapshot));
+      if (random_.OneIn(1, 3))
+        lines.push_back(absl::StrCat("snapshot ", snapshot, " delete ", snapshot));
+      if (random_.OneIn(1, 3))
+        lines.push_back(absl::StrCat("volume ", volume, " update size ", round, "G"));
+      operator_.Note(absl::StrJoin(lines, "; "));
+      for (const std::string& line : lines) SP_RETURN_IF_ERROR(Type(line));
+      guests_.at(volume).WriteEachChunk();
+    }
+    if (Machine* host = DrawStorageHost(); random_.OneIn(1, 2)) {
+      operator_.Note(host->name + " gets another drive");
+      SP_RETURN_IF_ERROR(Type(absl::StrCat("disk add ", Terminal::kBlankDrive), host));
+    }
+    if (random_.OneIn(1, 2)) return absl::OkStatus();
+    operator_.Note("host late joins");
+    return terminal_.JoinAsNew(machines_.Supply("late", machines_.all().front().site, plan_.bays));
   }
 
   absl::Status Attach(const std::string& name) {
@@ -330,6 +359,7 @@ class RepairRun {
     return absl::OkStatus();
   }
 
+  const bool is_aged_;
   Random random_;
   const Plan plan_;
   std::map<std::string, Guest> guests_;  // Their requests outlive the clients.

@@ -23,6 +23,7 @@ struct RepairOptions {
   std::vector<Fault> faults = {};  // none: they are drawn
   SpoilRemedy spoil = nullptr;
   bool verbose = false;  // prints the logs of all daemons
+  bool is_aged = false;  // by snapshots, clones and growth, before the faults
 };
 
 struct RepairResult {

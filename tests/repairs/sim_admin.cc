@@ -14,6 +14,13 @@ namespace {
 constexpr Duration kLeaderWithin = Duration::Seconds(30), kAnswerWithin = Duration::Seconds(60);
 constexpr int kSendsMax = 5;
 
+rpc::CallOutcome OutcomeOf(const absl::Status& status) {
+  return {.code = status.code(),
+          .error = status.ok() ? ApiError() : metadata::ToApiError(status),
+          .is_answer = true,
+          .is_from_metadata = true};
+}
+
 }  // namespace
 
 rpc::CallOutcome SimAdmin::Send(const Message& request, Message& answer, rpc::TimeLimit) {
@@ -21,6 +28,12 @@ rpc::CallOutcome SimAdmin::Send(const Message& request, Message& answer, rpc::Ti
   const auto caller = metadata::Caller().WithRequestId(absl::StrCat("operator-", ++requests_));
   for (int attempt = 0; attempt < kSendsMax && Now() < interrupt_at_; ++attempt) {
     if (!cluster_.Await(kLeaderWithin, [&metadata] { return metadata.ready(); })) break;
+    if (const api::AdminMethod method = api::MethodOf(request);
+        !method.is_query() && method.log != api::AdminMethod::Log::kUnused) {  // as LogGuard does
+      const MetadataStatusAnswer status = metadata.admin().StatusOfMetadata();
+      if (status.stands_still())
+        return OutcomeOf(health::ExplainStall(absl::StatusCode::kUnavailable, "", status));
+    }
     const std::shared_ptr<Message> filled(answer.New());
     const auto result = std::make_shared<std::optional<absl::Status>>();
     const uint64_t life = metadata.life();
@@ -36,20 +49,14 @@ rpc::CallOutcome SimAdmin::Send(const Message& request, Message& answer, rpc::Ti
     answer.CopyFrom(*filled);
     changes_ += status.ok() && !api::MethodOf(request).is_query() &&
                 (!metadata.running() || metadata.admin().generation() != generation);
-    return {.code = status.code(),
-            .error = status.ok() ? ApiError() : metadata::ToApiError(status),
-            .is_answer = true,
-            .is_from_metadata = true};
+    return OutcomeOf(status);
   }
   absl::Status error = api::NoLeader();
   if (std::optional<MetadataStatusAnswer> status = metadata.StatusWithoutLeader();
       status && status->stands_still()) {
     error = health::ExplainStall(error.code(), "metadata has no leader; ", *status);
   }
-  return {.code = error.code(),
-          .error = metadata::ToApiError(error),
-          .is_answer = true,
-          .is_from_metadata = true};
+  return OutcomeOf(error);
 }
 
 rpc::Deadline SimAdmin::Now() const {
