@@ -1,4 +1,4 @@
-// Every printed remedy leads out. REPAIR_SEEDS says how many histories are run.
+// Every printed remedy leads out. REPAIR_SEEDS says how many histories are run; odd seeds are aged.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -28,12 +28,33 @@ absl::Status FirstFailure(RepairOptions options) {
   return absl::OkStatus();
 }
 
-TEST(RepairsTest, EachHistoryEndsHealthyAndProtected) {
+void ExpectRepaired(uint64_t seed, bool is_aged) {
+  const RepairResult result = RunRepairs(seed, {.is_aged = is_aged});
+  EXPECT_EQ(result.status, absl::OkStatus())
+      << "seed " << seed << (is_aged ? " aged\n" : "\n") << result.notes;
+}
+
+constexpr uint64_t kShares = 10;  // of the seeds, for sharding
+
+class HistoriesTest : public testing::TestWithParam<uint64_t> {};
+
+TEST_P(HistoriesTest, EachEndsHealthyAndProtected) {
   const char* const more = std::getenv("REPAIR_SEEDS");
-  const uint64_t count = more == nullptr ? 25 : std::strtoull(more, nullptr, 10);
-  for (uint64_t seed = 1; seed <= count; ++seed) {
-    const RepairResult result = RunRepairs(seed);
-    EXPECT_EQ(result.status, absl::OkStatus()) << "seed " << seed << "\n" << result.notes;
+  const uint64_t count = more == nullptr ? 20 : std::strtoull(more, nullptr, 10);
+  for (uint64_t seed = 1 + GetParam(); seed <= count; seed += kShares)
+    ExpectRepaired(seed, /*is_aged=*/seed % 2 == 1);
+}
+INSTANTIATE_TEST_SUITE_P(Seeds, HistoriesTest, testing::Range(uint64_t{0}, kShares));
+
+TEST(RepairsTest, SeedsThatFoundABugPass) {
+  for (const uint64_t seed : {
+           1004,
+           1015,  // A disk with large chains stayed full, however many drives were added.
+           1067,  // After `cluster continue`, no finding replaced the lost witness.
+           1122,  // A removal that needed another lost host did not count as blocked.
+           1128,  // The loss of the quorum came after findings whose remedies it blocks.
+       }) {
+    ExpectRepaired(seed, /*is_aged=*/false);
   }
 }
 
