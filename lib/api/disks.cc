@@ -165,7 +165,16 @@ void Admin::Call(const DiskForgetRequest& request, Done<ChangeAnswer> done) {
   }
   metadata::Command command;
   command.mutable_forget_disk()->set_disk(request.disk());
-  Change(std::move(command), std::move(done));
+  metadata::Caller caller = done.caller();
+  // Its node may still hold the drive, and would refuse a new disk with that id or path.
+  auto release = [this, id = request.disk(), node = is_away ? disk->disk().node() : 0,
+                  done = std::move(done)](absl::StatusOr<ChangeAnswer> answer) mutable {
+    DriveOrder order;
+    order.set_remove(id);
+    if (answer.ok()) leader_.drive_orders().Send(node, order).IgnoreError();
+    done(std::move(answer));
+  };
+  Change(std::move(command), Done<ChangeAnswer>{std::move(release), std::move(caller)});
 }
 
 void Admin::Call(const DiskEjectRequest& request, Done<ChangeAnswer> done) {
