@@ -313,7 +313,7 @@ TEST_F(Transcript, AHostThatCanContinueWithoutMetadataIsToldSo) {
                {"STORPOOL_STATE_FOLDER", "/d"}};
   for (const std::string own : {"a:1", "b:1"}) {
     settings_["STORPOOL_METADATA_LISTEN"] = own;
-    admin_.unreachable_times = 1;
+    admin_.unreachable_times = 100;
     EXPECT_EQ(RunArguments({"status"}), kFailed);
     EXPECT_EQ(err_.str().contains("'storpoolctl cluster continue directory /d'"), own == "b:1")
         << err_.str();

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/metadata/state/cluster/hosts.h"
 #include "lib/model/cluster_level.h"
 #include "lib/remedy/remedy.h"
 #include "lib/server/membership/fault_tolerance.h"
@@ -223,7 +224,11 @@ void Machines::Tick() {
     if (machine.node != nullptr && machine.node->running() && !machine.node->start_status().ok()) {
       Stop(machine, remedy::kNode);
     }
-    if (metadata.ready()) FollowStandbyStatus(machine);
+    if (!metadata.ready()) continue;
+    FollowStandbyStatus(machine);
+    // Real daemons exit when their host is removed, and its ids are used again.
+    if (metadata::StateOfHost(metadata.leader().state(), machine.name) == Host::REMOVED)
+      SetPower(machine, Machine::Power::kBroken);
   }
   if (!metadata.ready()) return;
   cluster_.site()

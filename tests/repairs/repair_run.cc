@@ -120,7 +120,8 @@ class RepairRun {
     SP_RETURN_IF_ERROR(operator_.Repair([](const Finding&) { return false; }));
     SP_ASSIGN_OR_RETURN(const StatusAnswer status, terminal_.admin().Ask(StatusRequest()));
     survival_ = status.survival();
-    if (operator_.steps() == 0 && survival_.any_host()) return absl::OkStatus();
+    // Growth may be lopsided, which is warned of.
+    if ((operator_.steps() == 0 || is_aged_) && survival_.any_host()) return absl::OkStatus();
     return absl::InternalError("the new cluster is not protected");
   }
 
@@ -163,6 +164,13 @@ class RepairRun {
     }
   }
 
+  // Its data then lies in the former place.
+  bool IsMoving(const std::string& name) {
+    const metadata::FillRecord* fill =
+        state().records().fills.Find(state().FindVolume(name)->lineage());
+    return fill != nullptr && !fill->done();
+  }
+
   // A disk of a running node counts while it has a copy of the chain, and is added when it serves.
   void TrackCopies() {
     std::map<uint32_t, Guest::Disks> serving, present;  // by chain
@@ -177,7 +185,7 @@ class RepairRun {
       }
     }
     for (auto& [name, guest] : guests_) {
-      if (machines_.cluster().metadata().ready() && !(name == "moved" && is_moved_)) {
+      if (machines_.cluster().metadata().ready() && !IsMoving(name)) {
         const uint64_t lineage = state().FindVolume(name)->lineage();
         const Table& table = *state().FindTable(state().FindLine(lineage)->table());
         for (uint32_t chunk = 0; chunk < kGuestChunks; ++chunk) {

@@ -53,6 +53,7 @@ TEST(RepairsTest, SeedsThatFoundABugPass) {
            1067,  // After `cluster continue`, no finding replaced the lost witness.
            1122,  // A removal that needed another lost host did not count as blocked.
            1128,  // The loss of the quorum came after findings whose remedies it blocks.
+           2118,  // A node kept a forgotten drive, and refused a new one with its id.
        }) {
     ExpectRepaired(seed, /*is_aged=*/false);
   }
