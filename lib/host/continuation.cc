@@ -8,14 +8,17 @@
 #include <optional>
 #include <set>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/env/posix/durable_file.h"
+#include "lib/env/posix/host.h"
 #include "lib/host/activation.h"
 #include "lib/host/drive_copy.h"
 #include "lib/host/metadata_directory.h"
+#include "lib/host/network.h"
 #include "lib/host/survivors.h"
 #include "lib/metadata/state/cluster/hosts.h"
 #include "lib/remedy/refusal.h"
@@ -68,7 +71,7 @@ class Continuation {
     }
     SP_RETURN_IF_ERROR(ReadState());
     const Leader leader = FindLeader();
-    const bool is_only = HasStore(folder()) && voters_ == 1;
+    const bool is_only = HasStore(folder()) && voters_.size() == 1;
     // Also a restore or rebuild that was begun otherwise, and waits for a lost host.
     const bool has_begun = PathExists(MarkOf(folder())) || copy_.records.cluster.restoring();
     is_restored_ = is_staged_ || (has_begun && HasStore(folder()) && (is_only || leader));
@@ -100,10 +103,8 @@ class Continuation {
           "metadata keeps its log in an external etcd; restore the quorum of that, or see "
           "'storpoolctl help metadata restore'");
     }
-    std::set<std::string> members;
-    if (log) members.insert(log->etcd.members.begin(), log->etcd.members.end());
-    members.insert(log && log->etcd.own ? log->etcd.own->client_address : "");
-    voters_ = members.size();
+    if (log) voters_.insert(log->etcd.members.begin(), log->etcd.members.end());
+    voters_.insert(log && log->etcd.own ? log->etcd.own->client_address : "");
     has_state_ = true;
     return embed::ReadMetadataRecords(source, copy_.records);
   }
@@ -166,19 +167,26 @@ class Continuation {
         {{remedy::Do::STOP, {remedy::kNode}}, remedy::Do::REPEAT});
   }
 
+  // A daemon that was removed may still answer.
+  bool Votes(const std::string& address) const {
+    int port = 0;
+    return absl::SimpleAtoi(address.substr(address.rfind(':') + 1), &port) &&
+           voters_.contains(Endpoint(env::HostOf(address), port + server::kEtcdPortOffset));
+  }
+
   // Which survivor restores does not matter: metadata takes the newest copy of any surviving disk.
   absl::Status CheckOtherDaemons() const {
     std::vector<std::string> running;
     for (const std::string& name : survivors_.with_log) {
       const Host* host = metadata::FindHost(copy_.records, name);
       if (host == nullptr || !answering_.contains(host->enrollment().address())) continue;
-      running.push_back(name);
+      if (Votes(host->enrollment().address())) running.push_back(name);
       if (HasStore(folder()) || host->witness()) continue;
       return absl::FailedPreconditionError(
           "host " + name +
           " has the newest metadata, and this one has none; run this command there");
     }
-    if (running.empty() || !HasStore(folder()) || 2 * (running.size() + 1) <= voters_)
+    if (running.empty() || !HasStore(folder()) || 2 * (running.size() + 1) <= voters_.size())
       return absl::OkStatus();
     return remedy::Advise(
         absl::FailedPreconditionError(absl::StrCat("metadata also runs on ", NameSome(running),
@@ -310,10 +318,10 @@ class Continuation {
   std::set<std::string> answering_;
   DriveCopy copy_;  // only its records, if there is a metadata directory
   bool has_state_ = false;
-  absl::Status unread_;  // why not
-  size_t voters_ = 0;
-  bool is_restored_ = false;  // by an earlier call
-  bool is_staged_ = false;    // but not yet in its place
+  absl::Status unread_;           // why not
+  std::set<std::string> voters_;  // the addresses of etcd's members
+  bool is_restored_ = false;      // by an earlier call
+  bool is_staged_ = false;        // but not yet in its place
   bool is_confirmed_ = false;
   Survivors survivors_;
   server::Settings changes_;
