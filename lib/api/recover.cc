@@ -90,6 +90,21 @@ RecoverAnswer DescribePlans(const metadata::State& state, const RecoveryPlans& p
   return answer;
 }
 
+absl::Status Blocked(const RecoveryPlans& plans, const RecoverAnswer& answer) {
+  const absl::Status refusal =
+      metadata::Busy("nothing was recovered: " + absl::StrJoin(answer.obstacles(), "; "));
+  std::set<uint32_t> silent;
+  for (const auto& [chain, plan] : plans) silent.insert_range(plan.silent_disks);
+  if (silent.empty()) return refusal;
+  remedy::Steps steps;
+  for (const uint32_t disk : silent)
+    steps.push_back({"storpoolctl disk $0 forget force yes", disk});
+  steps.emplace_back(remedy::Do::REPEAT);
+  return remedy::Advise(
+      refusal, "only if those nodes stay off and their drives are lost, give the disks up, and {}",
+      steps);
+}
+
 // Proposes the plans, as many at a time as a command takes.
 void ProposePlans(metadata::Leader& leader, RecoveryPlans plans, RecoverAnswer answer,
                   Done<RecoverAnswer> done) {
@@ -117,10 +132,7 @@ void Admin::Call(const RecoverStatusRequest&, Done<RecoverAnswer> done) {
 void Admin::Call(const RecoverRequest& request, Done<RecoverAnswer> done) {
   RecoveryPlans plans = PlanDownChains(state(), live());
   RecoverAnswer answer = DescribePlans(state(), plans);
-  if (!answer.obstacles().empty()) {
-    return done(
-        metadata::Busy("nothing was recovered: " + absl::StrJoin(answer.obstacles(), "; ")));
-  }
+  if (!answer.obstacles().empty()) return done(Blocked(plans, answer));
   const auto is_lossless = [](const auto& plan) { return plan.second.command.lossless(); };
   if (!request.force() && !std::ranges::all_of(plans, is_lossless)) {
     return done(remedy::Advise(metadata::Busy("acknowledged writes may be lost"),

@@ -147,6 +147,7 @@ class RecoveryPlanner {
     if (record == nullptr) return;  // by forgetting it the operator has confirmed that it is off
     const uint32_t node = record->disk().node();
     if (!live_.node(node).up) {
+      plan_.silent_disks.insert(id);
       plan_.obstacles.insert(absl::StrCat(
           "node ", node, " does not answer, and its disk ", id,
           " may have newer data or still be serving: start the node, or make sure that it is "

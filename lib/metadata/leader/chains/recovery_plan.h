@@ -19,6 +19,7 @@ struct RecoveryPlan {
   RecoverAnswer::Loss loss = RecoverAnswer::RANGES;
   int64_t at_seconds = 0;           // as in RecoverAnswer
   std::set<std::string> obstacles;  // each with its remedy
+  std::set<uint32_t> silent_disks;  // those obstacles that end when the disk is forgotten
 };
 
 // The chain must be down (mirror_state.h).
