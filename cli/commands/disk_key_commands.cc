@@ -18,6 +18,7 @@
 #include "lib/host/disk_keys.h"
 #include "lib/host/start_check.h"
 #include "lib/host/supervisor.h"
+#include "lib/remedy/refusal.h"
 #include "lib/server/config/settings.h"
 #include "lib/server/process/program.h"
 
@@ -97,10 +98,21 @@ absl::StatusOr<Output> ReplaceDiskKey(Session& session, const Arguments& argumen
   const std::optional<HostOfDisk> own = is_recovery ? std::nullopt : FindHostOfDisk(path);
   // First: a disk whose new key is not in the settings stays locked.
   if (own) SP_RETURN_IF_ERROR(host::CheckHostWouldStart(own->layout, {}));
-  SP_RETURN_IF_ERROR(AsKeyError(embed::ChangeDiskKey(
+  const std::string file = embed::AbsoluteKeySource(source);
+  const bool is_missing = file.starts_with('/') && !host::PathExists(file);
+  if (is_missing && !(own && file == embed::FirstKeySource(own->config.disk_key))) {
+    return remedy::Advise(
+        absl::InvalidArgumentError("cannot read the key file " + file + ": it does not exist"),
+        "'{command}' creates a new key", {{"storpoolctl disk key generate $0", file}});
+  }
+  // It takes the place of this host's lost key.
+  if (is_missing) SP_RETURN_IF_ERROR(embed::CreateKeyFileIfMissing(file, session.world.entropy));
+  const absl::Status changed = embed::ChangeDiskKey(
       path, DiskKeyOf(session, arguments), source,
       is_recovery ? chunkstore::KeySlot::kRecovery : chunkstore::KeySlot::kNode,
-      session.world.entropy)));
+      session.world.entropy);
+  if (!changed.ok() && is_missing) unlink(file.c_str());
+  SP_RETURN_IF_ERROR(AsKeyError(changed));
   return LocalOutput({{"ok", true}, {"path", path}},
                      absl::StrCat("OK\nthe ", is_recovery ? "recovery key" : "key", " of ", path,
                                   " is now that of ", source, "\n",

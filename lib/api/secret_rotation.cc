@@ -1,4 +1,5 @@
 // Commands for the rotation of the cluster secret, and for encryption on the wire and on disks.
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -34,7 +35,10 @@ absl::Status CheckPhaseIsComplete(SecurityStatusAnswer status, bool force) {
   }
   if (pending.empty()) return absl::OkStatus();
   status.mutable_pending()->Assign(pending.begin(), pending.end());
-  return metadata::BusyForNow(health::DescribeRotation(status));
+  const absl::Status refusal = metadata::BusyForNow(health::DescribeRotation(status));
+  if (std::ranges::any_of(pending, &SecurityStatusAnswer::Pending::up)) return refusal;
+  return remedy::Advise(
+      refusal, remedy::Option("to go on without those that are down, {}", {"force", "yes"}));
 }
 
 }  // namespace

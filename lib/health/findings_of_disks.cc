@@ -296,6 +296,11 @@ void AddLockedDisk(const metadata::Leader& leader, const metadata::DiskRecord& r
                     record.device().path().empty() ? "PATH" : record.device().path()},
                    {Do::START, {remedy::kNode}}},
                   Subject("node", disk.node()));
+  if (leader.state().cluster().restoring()) {  // No drive can be replaced yet.
+    draft.Remedy("if no key is left, release the drive, so that the restore goes on without it",
+                 {{"storpoolctl disk $0 remove force yes", disk.id()}});
+    return;
+  }
   draft.Remedy(Replacement(leader.state(), disk, "if no key is left, replace the drive"));
 }
 

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/health/capacity.h"
+#include "lib/health/disk_health.h"
 #include "lib/health/findings.h"
 #include "lib/metadata/state/chains/placing.h"
 
@@ -19,17 +20,34 @@ constexpr char kEncryptDisk[] =
     "drain and forget the disk, format it with a key, and add it again "
     "(docs/operations/disk-encryption.md)";
 
+// The node keeps running, and with it the old disk, until that is empty.
+Steps StepsToReplace(uint32_t disk) {
+  return {Do::SUPPLY_DRIVE, {"storpoolctl disk $0 replace PATH", disk}};
+}
+
+// `first`: what makes new disks encrypted.
+void RemedyByEncrypting(const metadata::State& state, const Disk& disk, Steps first,
+                        FindingDraft& draft) {
+  if (TakesBlankDrives(disk.node(), state)) {
+    first.append_range(StepsToReplace(disk.id()));
+    draft.Remedy("replace it with a blank drive, which is then encrypted", first,
+                 Subject("node", disk.node()));
+  }
+  draft.Remedy(kEncryptDisk, {{"storpoolctl disk $0 softEject", disk.id()}});
+}
+
 void AddUnencryptedDisks(const metadata::State& state, Findings& findings) {
   for (const auto& [id, record] : state.disks()) {
     if (record.device().encrypted()) continue;
     const std::string subject = Subject("disk", id);
-    findings
-        .Add(Finding::WARNING, "disk-unencrypted", subject,
-             subject + " is not encrypted, although the cluster's disks are to be")
-        .Because("it was formatted without a key")
-        .Until("it is formatted with a key, or forgotten")
-        .Remedy(kEncryptDisk, {{"storpoolctl disk $0 softEject", record.disk().id()}})
-        .Remedy("stop requiring encryption", {"storpoolctl disk protection encrypt off"});
+    FindingDraft draft =
+        findings
+            .Add(Finding::WARNING, "disk-unencrypted", subject,
+                 subject + " is not encrypted, although the cluster's disks are to be")
+            .Because("it was formatted without a key")
+            .Until("it is formatted with a key, or forgotten");
+    RemedyByEncrypting(state, record.disk(), {}, draft);
+    draft.Remedy("stop requiring encryption", {"storpoolctl disk protection encrypt off"});
   }
 }
 
@@ -49,13 +67,16 @@ void AddMixedTables(const metadata::State& state, Findings& findings) {
     }
     if (!has_encrypted || plain.empty()) continue;
     const std::string subject = metadata::NameOfTable(state, table);
-    findings
-        .Add(Finding::WARNING, "partly-encrypted", subject,
-             absl::StrCat(subject, " is only partly encrypted: its data is in plaintext on disk ",
-                          absl::StrJoin(plain, ", ")))
-        .Because("its placement groups have disks with and without a key")
-        .Until("all of them are encrypted, or none")
-        .Remedy(kEncryptDisk, {{"storpoolctl disk $0 softEject", *plain.begin()}});
+    FindingDraft draft =
+        findings
+            .Add(Finding::WARNING, "partly-encrypted", subject,
+                 absl::StrCat(subject,
+                              " is only partly encrypted: its data is in plaintext on disk ",
+                              absl::StrJoin(plain, ", ")))
+            .Because("its placement groups have disks with and without a key")
+            .Until("all of them are encrypted, or none");
+    RemedyByEncrypting(state, state.FindDisk(*plain.begin())->disk(),
+                       {"storpoolctl disk protection encrypt on"}, draft);
   }
 }
 
@@ -66,8 +87,8 @@ Steps WhileReleased(const metadata::DiskRecord& record, const remedy::Step& chan
           {"storpoolctl disk add $0 server $1", record.device().path(), record.disk().node()}};
 }
 
-void AddUnreadableKey(const metadata::DiskRecord& record, const DiskKeys& keys,
-                      Findings& findings) {
+void AddUnreadableKey(const metadata::State& state, const metadata::DiskRecord& record,
+                      const DiskKeys& keys, Findings& findings) {
   const std::string subject = Subject("disk", record.disk().id());
   const std::string node = Subject("node", record.disk().node());
   FindingDraft draft =
@@ -82,9 +103,17 @@ void AddUnreadableKey(const metadata::DiskRecord& record, const DiskKeys& keys,
                  WhileReleased(record, {"storpoolctl disk key change $0 NEW_KEY key RECOVERY_KEY",
                                         record.device().path()}),
                  node);
+  } else if (TakesBlankDrives(record.disk().node(), state)) {
+    draft.Remedy("if the key is lost, keep the node running, and replace the drive",
+                 StepsToReplace(record.disk().id()), node);
   } else {
-    draft.Remedy("if the key is lost, keep the node running until the disk is drained",
-                 {{"storpoolctl disk $0 softEject", record.disk().id()}});
+    const uint32_t id = record.disk().id();
+    draft.Remedy(
+        "if the key is lost, keep the node running until the disk is drained, and forget it",
+        {{"storpoolctl disk $0 softEject", id},
+         "storpoolctl relocator status --watch",
+         {"storpoolctl disk $0 remove", id},
+         {"storpoolctl disk $0 forget", id}});
   }
 }
 
@@ -127,7 +156,7 @@ Findings OfDiskKeys(const metadata::Leader& leader) {
   }
   const std::string& wanted = protection.recovery_key();
   for (const auto& [record, keys] : open) {
-    if (!keys->fault().empty()) AddUnreadableKey(*record, *keys, findings);
+    if (!keys->fault().empty()) AddUnreadableKey(state, *record, *keys, findings);
     const bool falls_short = wanted.empty() ? has_any_recovery_key && !keys->has_recovery_key()
                                             : keys->recovery_key() != wanted;
     if (falls_short) AddMissingRecoveryKey(*record, *keys, wanted, findings);

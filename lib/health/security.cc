@@ -48,6 +48,13 @@ void AdviseOnAddPhase(const metadata::State& state, SecurityStatusAnswer status,
     return one.up() && !IsRestricted(state, one.host());
   });
   for (const SecurityStatusAnswer::Pending& one : status.pending()) {
+    // Its host has the file, and it waits for its turn to restart its etcd member.
+    const Host* host = metadata::FindHost(state, one.host());
+    if (one.is_metadata() && one.up() && host != nullptr && host->has_enrollment() &&
+        std::ranges::count(status.pending(), one.host(), &SecurityStatusAnswer::Pending::host) ==
+            1) {
+      continue;
+    }
     if (!IsRestricted(state, one.host())) {
       if (one.up() || !has_any_up) members.push_back(one);
     } else if (!one.up()) {
@@ -60,7 +67,7 @@ void AdviseOnAddPhase(const metadata::State& state, SecurityStatusAnswer status,
   if (!steps.empty()) {
     draft.Remedy("apply the new cluster file on these hosts", steps);
   } else if (restricted_down.empty()) {
-    draft.Remedy("wait: restricted hosts follow by themselves",
+    draft.Remedy("wait: restricted hosts and etcd members follow by themselves",
                  {Do::WAIT, "storpoolctl secret rotate status --watch"});
   } else {
     for (const std::string& machine : restricted_down)

@@ -16,6 +16,7 @@
 #include "lib/embed/disks/disk_key.h"
 #include "lib/embed/disks/drive_contents.h"
 #include "lib/json/json.h"
+#include "lib/remedy/refusal.h"
 #include "lib/server/process/program.h"
 
 namespace storpool::host {
@@ -63,6 +64,7 @@ absl::Status PlanKeptDisk(const HostSetupOptions& options, HostDisk& disk, HostP
   disk.action = embed::ActionForOwnDisk(disk.keys, plan.config.disk_key, plan.recovery_key,
                                         /*replaces_recovery_key=*/!options.recovery_key.empty());
   std::string fault;
+  bool needs_key = false;
   if (!disk.keys && (options.encrypts || !options.disk_key.empty())) {
     fault = ", but is not encrypted; omit 'encrypt'";
   } else if (disk.action != embed::DriveAction::kKeepLocked) {
@@ -71,14 +73,20 @@ absl::Status PlanKeptDisk(const HostSetupOptions& options, HostDisk& disk, HostP
     fault =
         absl::StrCat(", and ", options.recovery_key, " does not open it; name its recovery key");
   } else {
-    fault = absl::StrCat(", and is locked; put its key back into ",
-                         embed::FirstKeySource(plan.config.disk_key),
-                         ", add 'diskKey SOURCE' or its 'recoveryKey SOURCE'");
+    fault = ", and is locked; put its key back into " + embed::FirstKeySource(plan.config.disk_key);
+    needs_key = true;
   }
   disk.id = 0;
   if (options.erase) return absl::OkStatus();
-  return absl::InvalidArgumentError(absl::StrCat("disk ", disk.path, " ", disk.verdict.Describe(),
-                                                 fault, ", or add 'erase' to destroy its data"));
+  const absl::Status refusal = absl::InvalidArgumentError(
+      absl::StrCat("disk ", disk.path, " ", disk.verdict.Describe(), fault));
+  if (!needs_key)
+    return remedy::Advise(refusal, remedy::Option("or {} to destroy its data", {"erase"}), ", ");
+  return remedy::Advise(refusal, "{}, or {}, or {} to destroy its data",
+                        {{remedy::Do::SET_OPTION, {"recoveryKey", "SOURCE"}},
+                         {remedy::Do::SET_OPTION, {"diskKey", "SOURCE"}},
+                         {remedy::Do::SET_OPTION, {"erase"}}},
+                        ", ");
 }
 
 // A new cluster takes the recovery key of its first host.

@@ -21,6 +21,7 @@ constexpr std::chrono::milliseconds kResumptionPoll{500};
 constexpr std::chrono::minutes kResumptionWaitMax{15};
 // Chains may count as down until their mirrors have reported.
 constexpr std::chrono::seconds kDownForGood{3};
+constexpr std::chrono::seconds kKeyWait{40};  // A node tries its key again every 30 s.
 constexpr size_t kNamesMax = 20;
 
 std::string DescribeLoss(const RecoverAnswer& answer) {
@@ -80,9 +81,27 @@ class Resumption {
     return absl::OkStatus();
   }
 
+  // A node with a locked disk does not report.
+  absl::Status CheckNoneStaysLocked() const {
+    for (const Finding& finding : status_.findings()) {
+      if (finding.kind() != "disk-locked" || IsLost(finding.host()) ||
+          admin_.Now() - began_ < kKeyWait)
+        continue;
+      remedy::Remedies remedies = finding.remedies();
+      std::string text = "metadata waits for a disk that may have newer state: " + finding.text();
+      for (const remedy::Remedy& one : remedies)
+        absl::StrAppend(&text, "\n  - ", remedy::Format(one, "      "));
+      for (remedy::Remedy& one : remedies) one.clear_commands();  // The message has them.
+      return remedy::WithRemedies(absl::FailedPreconditionError(text + "\nDo one of these"),
+                                  remedies);
+    }
+    return absl::OkStatus();
+  }
+
   Awaited EndRestore() {
     SP_RETURN_IF_ERROR(Look());
     if (!IsRestoring(status_)) return "";
+    SP_RETURN_IF_ERROR(CheckNoneStaysLocked());
     std::vector<std::string> absent;
     for (const HostInfo& info : hosts_.hosts()) {
       if (!IsLost(info.host().name())) {
@@ -224,6 +243,7 @@ class Resumption {
 
   rpc::AdminClient& admin_;
   const ResumptionOptions& options_;
+  const rpc::Deadline began_ = admin_.Now();
   StatusAnswer status_;
   HostListAnswer hosts_;
   DiskListAnswer disks_;

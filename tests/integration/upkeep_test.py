@@ -45,8 +45,16 @@ class KeysTest(SiteTest):
         os.remove(first.directory + "/disk-key")
         self.await_finding("key-unreadable", "disk 101")
         self.assertIn("disk 101 would stay locked", self.tries("maintenance check node 1").stdout)
-        self.follow("key-unreadable", "recovery key", NEW_KEY=self.generate("new"),
+        self.follow("key-unreadable", "recovery key", NEW_KEY=first.directory + "/disk-key",
                     RECOVERY_KEY=recovery)
+
+    def test_a_disk_whose_only_key_is_lost_is_replaced(self):
+        first, = self.cluster(1, "encrypt")
+        os.replace(self.generate("other"), first.directory + "/disk-key")
+        self.await_finding("key-unreadable", "disk 101")
+        with open(self.path("new"), "wb") as drive:
+            drive.truncate(384 * MIB)
+        self.follow("key-unreadable", "replace the drive", PATH=self.path("new"))
 
     def test_a_disk_without_its_key_is_not_called_faulty(self):
         _, second = self.cluster(2, "encrypt")

@@ -54,8 +54,15 @@ TEST(RepairsTest, SeedsThatFoundABugPass) {
            1122,  // A removal that needed another lost host did not count as blocked.
            1128,  // The loss of the quorum came after findings whose remedies it blocks.
            2118,  // A node kept a forgotten drive, and refused a new one with its id.
+           3140,  // `cluster continue` waited for a locked disk, and did not say so.
        }) {
     ExpectRepaired(seed, /*is_aged=*/false);
+  }
+  for (const uint64_t seed : {
+           3049,  // A disk without any key kept a restore from ending.
+           3097,  // The refusal of a join did not lead through the rotation.
+       }) {
+    ExpectRepaired(seed, /*is_aged=*/true);
   }
 }
 

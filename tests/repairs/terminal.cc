@@ -218,7 +218,9 @@ absl::Status Terminal::ContinueWithoutQuorum() {
     if (one.is_on() && !one.is_witness && metadata.has_daemon(one.address)) survivor = &one;
   }
   if (survivor == nullptr) return absl::FailedPreconditionError("no host has the metadata");
-  metadata.ContinueAlone(survivor->address);
+  // A repeated command does not restore again.
+  if (!metadata.ready() || !metadata.leader().state().cluster().restoring())
+    metadata.ContinueAlone(survivor->address);
   return host::ResumeWithout(*admin_, options).status();
 }
 

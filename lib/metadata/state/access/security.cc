@@ -56,7 +56,11 @@ absl::Status CheckLockedFor(const Records& r, const std::string& what) {
 absl::Status CheckNotRotating(const Records& r) {
   const SecretRotation::Phase phase = r.cluster.security().order().rotation().phase();
   if (phase != SecretRotation::ADD && phase != SecretRotation::SWITCH) return absl::OkStatus();
-  return SeeRotation("nothing can join while the cluster secret is being rotated");
+  return remedy::Advise(
+      Busy("nothing can join while the cluster secret is being rotated"),
+      "continue with '{command}'; if that waits for a lost host, 'storpoolctl explain' shows how "
+      "to go on",
+      {{"storpoolctl secret rotate $0", phase == SecretRotation::ADD ? "switch" : "retire"}});
 }
 
 void NoLongerLeftBehind(Records& r, const std::string& member) {
