@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/api/admin.h"
+#include "lib/health/host_remedies.h"
 #include "lib/metadata/leader/chains/recovery_plan.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/live/mirror_state.h"
@@ -90,12 +91,24 @@ RecoverAnswer DescribePlans(const metadata::State& state, const RecoveryPlans& p
   return answer;
 }
 
-absl::Status Blocked(const RecoveryPlans& plans, const RecoverAnswer& answer) {
+absl::Status Blocked(const metadata::State& state, const RecoveryPlans& plans,
+                     const RecoverAnswer& answer) {
   const absl::Status refusal =
       metadata::Busy("nothing was recovered: " + absl::StrJoin(answer.obstacles(), "; "));
   std::set<uint32_t> silent;
   for (const auto& [chain, plan] : plans) silent.insert_range(plan.silent_disks);
-  if (silent.empty()) return refusal;
+  if (silent.empty() || state.cluster().restoring()) return refusal;
+  // Unlike forgetting, a replacement asks for the drives that are intact.
+  for (const uint32_t disk : silent) {
+    const Node* node = state.FindNode(state.FindDisk(disk)->disk().node());
+    const remedy::Steps join =
+        node == nullptr ? remedy::Steps() : health::StepsToReplaceHost(state, node->host());
+    if (join.empty()) continue;
+    return remedy::Advise(refusal,
+                          absl::StrCat("if host ", node->host(),
+                                       " is permanently lost, get a token, and join in its place"),
+                          join);
+  }
   remedy::Steps steps;
   for (const uint32_t disk : silent)
     steps.push_back({"storpoolctl disk $0 forget force yes", disk});
@@ -132,7 +145,7 @@ void Admin::Call(const RecoverStatusRequest&, Done<RecoverAnswer> done) {
 void Admin::Call(const RecoverRequest& request, Done<RecoverAnswer> done) {
   RecoveryPlans plans = PlanDownChains(state(), live());
   RecoverAnswer answer = DescribePlans(state(), plans);
-  if (!answer.obstacles().empty()) return done(Blocked(plans, answer));
+  if (!answer.obstacles().empty()) return done(Blocked(state(), plans, answer));
   const auto is_lossless = [](const auto& plan) { return plan.second.command.lossless(); };
   if (!request.force() && !std::ranges::all_of(plans, is_lossless)) {
     return done(remedy::Advise(metadata::Busy("acknowledged writes may be lost"),

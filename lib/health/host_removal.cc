@@ -14,6 +14,7 @@
 #include "lib/health/voting.h"
 #include "lib/metadata/leader/live/mirror_state.h"
 #include "lib/metadata/leader/live/relocation.h"
+#include "lib/metadata/state/access/security.h"
 #include "lib/metadata/state/chains/placing.h"
 #include "lib/metadata/state/cluster/automatic_policy.h"
 #include "lib/metadata/state/cluster/hosts.h"
@@ -212,6 +213,10 @@ RemovalPlan PlanRemoval(const HostsView& view, const Host& host) {
     progress.add_obstacles(std::move(obstacle));
   } else if (handover.leaving != nullptr && handover.voting >= votes) {
     plan.daemon_to_remove = handover.leaving->name();
+  } else if (const absl::Status joins = metadata::CheckNotRotating(view.leader.state().records());
+             plan.daemon_to_remove.empty() && handover.staying < votes && !joins.ok()) {
+    progress.add_obstacles(
+        absl::StrCat("another host must take over its metadata role, but ", joins.message()));
   } else if (plan.daemon_to_remove.empty()) {
     progress.set_waits_for(absl::StrCat(votes, " voting metadata daemons on other hosts, of which ",
                                         handover.voting, " are ready"));

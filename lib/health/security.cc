@@ -121,14 +121,19 @@ void AddLeftBehindHosts(const metadata::State& state, const SecurityStatusAnswer
     subjects.insert(one.host().empty() ? one.member() : "host " + one.host());
   }
   for (const std::string& subject : subjects) {
-    findings
-        .Add(Finding::WARNING, "secret-missed", subject,
-             absl::StrCat(subject, " has missed the rotation to secret ", status.secret_number(),
-                          ", and is refused until you run 'secret apply' on it"))
-        .Because("the rotation was forced without it")
-        .Until("it has the current cluster file, and has registered")
-        .Remedy("apply the cluster file of another host; running daemons follow by themselves",
-                {"storpoolctl secret apply FILE"}, subject);
+    FindingDraft draft =
+        findings
+            .Add(
+                Finding::WARNING, "secret-missed", subject,
+                absl::StrCat(subject, " has missed the rotation to secret ", status.secret_number(),
+                             ", and is refused until you run 'secret apply' on it"))
+            .Because("the rotation was forced without it")
+            .Until("it has the current cluster file, and has registered")
+            .Remedy("apply the cluster file of another host; running daemons follow by themselves",
+                    {"storpoolctl secret apply FILE"}, subject);
+    if (!subject.starts_with("host ")) continue;
+    draft.Remedy("if it is permanently lost, do without it",
+                 {{"storpoolctl host $0 remove", subject.substr(subject.find(' ') + 1)}});
   }
 }
 

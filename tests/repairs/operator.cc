@@ -335,7 +335,7 @@ absl::Status Operator::RunCommand(Words words, Machine* machine, int depth) {
       if (spoil_) spoil_(remedy);
       if (repeats || (Forces(remedy) && !may_force_)) continue;
       const auto option = std::ranges::find(remedy.steps(), Do::SET_OPTION, &RemedyStep::action);
-      if (option != remedy.steps().end()) {
+      if (option != remedy.steps().end() && !option->words(0).starts_with("STORPOOL_")) {
         repeats = SetOption(*option, words);
       } else if (IsPossible(remedy) && remedy.steps(0).action() != Do::REPEAT &&
                  followed.insert(Describe(remedy)).second) {

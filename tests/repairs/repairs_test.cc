@@ -60,7 +60,8 @@ TEST(RepairsTest, SeedsThatFoundABugPass) {
   }
   for (const uint64_t seed : {
            3049,  // A disk without any key kept a restore from ending.
-           3097,  // The refusal of a join did not lead through the rotation.
+           3097,  // The refusal of a join did not lead through the rotation, nor `secret-missed`
+                  // out.
        }) {
     ExpectRepaired(seed, /*is_aged=*/true);
   }
