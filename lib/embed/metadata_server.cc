@@ -146,7 +146,7 @@ class MetadataServer::Impl {
     if (!search_) search_.emplace(connect_, log_->group()->Status().term());
     if (!search_->successor().empty()) return FollowLeader(search_->successor());
     std::vector<std::string> others = daemon_->addresses();
-    std::erase(others, address());
+    std::erase(others, options_.listen);  // The listeners may be shut already.
     search_->Ask(others);
   }
 
