@@ -98,14 +98,15 @@ TEST_F(HostsTest, OneContinuesWithoutTheOtherAndTheWitness) {
     return Appliance::ContinueCluster(Path("box2"), lost, Options(2));
   };
   {
-    const Appliance first = Start(1).value();
-    token_ = first.CreateJoinToken().value();
+    std::optional<Appliance> first = Start(1).value();
+    token_ = first->CreateJoinToken().value();
     std::optional<Appliance> second = Start(2).value();
     const Appliance witness = Appliance::JoinAsWitness(token_, Path("w"), Options(3)).value();
-    const Volume volume = first.cluster().EnsureVolume("db", 64_MiB, "default").value();
+    const Volume volume = second->cluster().EnsureVolume("db", 64_MiB, "default").value();
     volume.Open().value().Write(0, Block('a')).value();
     Await([&] { return second->cluster().GetHealth().value().survives == "any one host"; });
     EXPECT_THAT(go_on({"box1"}), FailsWith(ErrorCode::kBusy, "has a quorum"));
+    first.reset();  // If it stopped last, it alone might have current data.
   }
   EXPECT_THAT(go_on({}), FailsWith(ErrorCode::kBusy, "stay off: box1, box3"));
   const Appliance second = go_on({"box1", "box3"}).value();
