@@ -29,7 +29,7 @@ from tests.chaos import network
 SERVICE_ID, DISK_GROUP = 990, 6
 NBD_PORT = 10809
 CLUSTER_FILE, DISK_KEY = "/etc/storpool/cluster", "/etc/storpool/disk-key"
-COMMAND_S = 120  # without news
+COMMAND_S = 180  # without news; some commands give up after two minutes
 LOOP_CTL_GET_FREE, LOOP_CONFIGURE, LO_FLAGS_AUTOCLEAR = 0x4C82, 0x4C0A, 4
 MFD_CLOEXEC_AND_SEALING, F_ADD_SEALS, F_SEAL_GROW_AND_WRITE = 3, 1033, 12
 ENVIRONMENT = {"PATH": "/srv/bin:/usr/sbin:/usr/bin", "HOME": "/srv"}

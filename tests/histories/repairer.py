@@ -378,7 +378,7 @@ class Repairer:
         return False
 
     def _run(self, line: str, machine: Machine) -> Answer:
-        """While a command waits, it may print what to run on other hosts, or to look at."""
+        """While a command waits, it may print what to run on other hosts, or why it is stuck."""
         told = set()
 
         def watch(text: str) -> bool:
@@ -387,7 +387,7 @@ class Repairer:
                     if other is not None and other.is_on and (other, command) not in told:
                         told.add((other, command))
                         self._paste(command, other, DEPTH_MAX)
-            return bool(re.search(r"see '(storpoolctl )?explain'\n$", text))
+            return bool(re.search(r"(see '(storpoolctl )?explain'|add 'force yes')\n$", text))
 
         self.say(f"  {machine.name}# {line.replace(self.token or 'TOKEN', 'TOKEN')}")
         answer = machine.run(line, watch)
