@@ -1,5 +1,8 @@
 #include "lib/host/issuer.h"
 
+#include <chrono>
+#include <thread>
+
 #include "absl/strings/str_cat.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/env/tls/identity.h"
@@ -9,6 +12,9 @@
 
 namespace storpool::host {
 namespace {
+
+constexpr int64_t kLinkUpMs = 3000;
+constexpr std::chrono::milliseconds kLinkPoll{500};
 
 // That issues another of its kind.
 std::string CommandFor(const JoinToken& token) {
@@ -22,7 +28,13 @@ std::string CommandFor(const JoinToken& token) {
 
 absl::StatusOr<std::vector<std::string>> ReachableAddresses(const JoinToken& token) {
   std::vector<std::string> addresses = {token.addresses().begin(), token.addresses().end()};
-  const std::vector<std::string> blocked = server::FindUnreachable(addresses);
+  // On a machine that has just started, the link may not be up yet.
+  const rpc::Deadline deadline = rpc::DeadlineIn(kLinkUpMs);
+  std::vector<std::string> blocked = server::FindUnreachable(addresses);
+  while (blocked.size() == addresses.size() && rpc::LeftUntil(deadline) > Duration()) {
+    std::this_thread::sleep_for(kLinkPoll);
+    blocked = server::FindUnreachable(addresses);
+  }
   for (const std::string& address : blocked) std::erase(addresses, address);
   if (!addresses.empty()) return addresses;
   return absl::UnavailableError(absl::StrCat(BlockedError(blocked).message(),
