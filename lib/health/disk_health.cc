@@ -123,7 +123,10 @@ bool MayBeNeeded(uint32_t disk, const metadata::State& state,
                  const std::set<uint32_t>& about_to_return) {
   return std::ranges::any_of(state.chains(), [&](const auto& entry) {
     const metadata::ChainRecord& chain = entry.second;
-    return (ServedLast(disk, chain) || std::ranges::count(chain.desired(), disk) > 0) &&
+    // A rebuild that could not begin has taken it out of the desired row, but it has its copy.
+    const auto& members = metadata::LastOpened(chain).members();
+    return (std::ranges::contains(members, disk, &ChainMember::disk) ||
+            std::ranges::contains(chain.desired(), disk)) &&
            !HasOtherCurrentCopyUp(disk, chain, state, about_to_return);
   });
 }

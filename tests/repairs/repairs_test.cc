@@ -55,6 +55,7 @@ TEST(RepairsTest, SeedsThatFoundABugPass) {
            1128,  // The loss of the quorum came after findings whose remedies it blocks.
            2118,  // A node kept a forgotten drive, and refused a new one with its id.
            3140,  // `cluster continue` waited for a locked disk, and did not say so.
+           4194,  // A join gave up the last, older copy of a chain without `force`.
        }) {
     ExpectRepaired(seed, /*is_aged=*/false);
   }
