@@ -297,8 +297,13 @@ void AddLockedDisk(const metadata::Leader& leader, const metadata::DiskRecord& r
                    {Do::START, {remedy::kNode}}},
                   Subject("node", disk.node()));
   if (leader.state().cluster().restoring()) {  // No drive can be replaced yet.
-    draft.Remedy("if no key is left, release the drive, so that the restore goes on without it",
-                 {{"storpoolctl disk $0 remove force yes", disk.id()}});
+    Steps steps;
+    for (const auto& [id, other] : leader.state().disks()) {
+      if (other.disk().node() == disk.node() && leader.live().locked(other.disk()) != nullptr)
+        steps.push_back({"storpoolctl disk $0 remove force yes", id});
+    }
+    draft.Remedy("if no key is left, release the node's locked drives, so that the restore goes on",
+                 steps);
     return;
   }
   draft.Remedy(Replacement(leader.state(), disk, "if no key is left, replace the drive"));

@@ -60,9 +60,10 @@ TEST(RepairsTest, SeedsThatFoundABugPass) {
     ExpectRepaired(seed, /*is_aged=*/false);
   }
   for (const uint64_t seed : {
-           3049,  // A disk without any key kept a restore from ending.
-           3097,  // The refusal of a join did not lead through the rotation, nor `secret-missed`
-                  // out.
+           3049,   // A disk without any key kept a restore from ending.
+           10427,  // So did two, of which the remedy released one.
+           3097,   // The refusal of a join did not lead through the rotation, nor `secret-missed`
+                   // out.
        }) {
     ExpectRepaired(seed, /*is_aged=*/true);
   }
