@@ -145,8 +145,10 @@ TEST_F(HostsTest, ThreeComeBackFromTheirDrives) {
     volume.Open().value().Write(4_KiB, Block('b')).value();
     Await([&] { return third.cluster().GetHealth().value().survives == "any one host"; });
   }
-  auto starting = std::async(std::launch::async, [this] { return Start(2); });
-  const Appliance first = rebuild({}).value(), second = starting.get().value();
+  auto two = std::async(std::launch::async, [this] { return Start(2); });
+  auto three = std::async(std::launch::async, [this] { return Start(3); });
+  const Appliance first = rebuild({}).value(), second = two.get().value(),
+                  third = three.get().value();
   const Volume volume = first.cluster().GetVolume("db").value();
   EXPECT_EQ(ReadBlock(volume), Block('a'));
   EXPECT_EQ(ReadBlock(volume, 4_KiB), Block('b'));
