@@ -217,6 +217,10 @@ RemovalPlan PlanRemoval(const HostsView& view, const Host& host) {
              plan.daemon_to_remove.empty() && handover.staying < votes && !joins.ok()) {
     progress.add_obstacles(
         absl::StrCat("another host must take over its metadata role, but ", joins.message()));
+  } else if (const auto down = std::ranges::find(view.metadata.daemons(), false,
+                                                 &MetadataStatusAnswer::Daemon::runs);
+             plan.daemon_to_remove.empty() && down != view.metadata.daemons().end()) {
+    progress.add_obstacles(DaemonAt(*down) + " is down, and its vote is needed: see 'explain'");
   } else if (plan.daemon_to_remove.empty()) {
     progress.set_waits_for(absl::StrCat(votes, " voting metadata daemons on other hosts, of which ",
                                         handover.voting, " are ready"));

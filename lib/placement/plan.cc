@@ -26,6 +26,7 @@ class Rebalancer {
       for (const DiskId disk : planner_.rows()[i]) AddOffer(i, disk);
     }
     std::vector<const Disk*> left;
+    left.reserve(disks_.size());
     for (const Disk& disk : disks_) left.push_back(&disk);
     bool changed = false;
     while (!left.empty()) {
