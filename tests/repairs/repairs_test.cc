@@ -62,6 +62,7 @@ TEST(RepairsTest, SeedsThatFoundABugPass) {
   for (const uint64_t seed : {
            3049,   // A disk without any key kept a restore from ending.
            10427,  // So did two, of which the remedy released one.
+           10727,  // A removal that needed the vote of a lost witness did not count as blocked.
            3097,   // The refusal of a join did not lead through the rotation, nor `secret-missed`
                    // out.
        }) {
@@ -90,7 +91,7 @@ TEST(RepairsTest, AllCopiesMayBeLostAtOnce) {
 // The rotation then waits for the lost host's replacement, which cannot join during a rotation.
 TEST(RepairsTest, ACircularRemedyIsCaught) {
   const auto spoil = [](remedy::Remedy& remedy) {
-    if (HasWord(remedy, "rotate") && HasWord(remedy, "force"))
+    if (HasWord(remedy, "force") && remedy.text().contains("those that are down"))
       remedy = remedy::Make("first replace the lost host", {"storpoolctl cluster token"});
   };
   const absl::Status status = FirstFailure({{Fault::kHost, Fault::kRotation}, spoil});
