@@ -117,12 +117,18 @@ std::string ObstacleToDrain(const metadata::Leader& leader, const Host& host) {
     const auto& row = planned.contains(id) ? planned[id]->desired() : chain->desired();
     const bool stays = std::ranges::any_of(row, [&](uint32_t one) { return disks.contains(one); });
     if (!stays || dropping.contains(id) || !plan.missing.contains(table)) continue;
+    // Copies may share a host, but never a disk.
+    const bool has_disks = std::cmp_greater_equal(
+        std::ranges::count_if(state.DisksOfTable(table),
+                              [&](uint32_t one) { return !disks.contains(one); }),
+        state.FindTable(table)->replication());
     return absl::StrCat("the other hosts cannot take its data of ",
                         metadata::NameOfTable(state, *state.FindTable(table)), " (",
                         plan.missing[table], "): add a host or disks first",
-                        leaves_pair ? ", or go down to two copies with 'force'"
-                        : may_share ? ", or let copies share a host with 'force'"
-                                    : "");
+                        leaves_pair  ? ", or go down to two copies with 'force'"
+                        : !has_disks ? ", or lower the replication"
+                        : may_share  ? ", or let copies share a host with 'force'"
+                                     : "");
   }
   return "";
 }

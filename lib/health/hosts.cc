@@ -85,11 +85,6 @@ std::string HostOfDaemon(const HostsView& view, const MetadataStatusAnswer::Daem
 bool MayBeCutOff(const metadata::Leader& leader, uint32_t client) {
   const metadata::State& state = leader.state();
   const metadata::LiveView& live = leader.live();
-  const metadata::PeerFacts facts = live.client(client);
-  // A client that loses metadata takes longer to give its connection up.
-  constexpr Duration kClosesWithin = Duration::Millis(1500);
-  if (facts.down_since != Instant() && facts.down_since - facts.last_heard < kClosesWithin)
-    return false;
   const std::string host = metadata::HostOfClient(state, live, client);
   return host.empty() || std::ranges::none_of(state.nodes(), [&](const auto& node) {
            const uint32_t id = node.second.id();

@@ -25,7 +25,8 @@ using Hosts = std::map<std::string, HostInfo>;  // by name
 Hosts AllHosts(const HostsView& view);
 // False for a host with a single daemon, because that daemon's finding says all.
 bool IsWholeHostDown(const HostInfo& info);
-// Of a client that is not up: false if it has closed its connection, or if its host is heard.
+// Of a client that is not up: false if a node of its host is heard. A connection that was reset
+// proves nothing, because firewalls reset them too.
 bool MayBeCutOff(const metadata::Leader& leader, uint32_t client);
 // Empty if unknown.
 std::string HostOfDaemon(const HostsView& view, const MetadataStatusAnswer::Daemon& daemon);

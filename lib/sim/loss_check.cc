@@ -235,6 +235,8 @@ absl::Status CheckLoss(HostCluster& hosts, const DrawnLoss& loss, bool is_inform
   const std::string text =
       absl::StrCat("{", loss.request.ShortDebugString(), "} -> {", answer->ShortDebugString(), "}");
   hosts.cluster().site().log.Add("what if", text);
+  hosts.cluster().site().log.Add(
+      "metadata", hosts.cluster().metadata().admin().StatusOfMetadata().ShortDebugString());
   hosts.cluster().site().log.Add("chains", ChainsOf(hosts.cluster()));
   const absl::Status status =
       Compare(hosts, loss, {*answer, is_informed, counts, HostsDown(hosts.cluster())});

@@ -158,7 +158,12 @@ class LossRun {
       hosts_.Pass(Duration::Millis(500));
       if (!cluster().metadata().ready()) return false;
       const StatusAnswer status = StatusOf(cluster());
+      const MetadataStatusAnswer metadata = cluster().metadata().admin().StatusOfMetadata();
+      const auto is_back = [](const auto& daemon) {
+        return daemon.runs() && daemon.unreached().empty();
+      };
       return status.chains_degraded() == 0 && status.disks_up() == status.disks() &&
+             std::ranges::all_of(metadata.daemons(), is_back) &&
              std::ranges::count(status.findings(), "link-bad", &Finding::kind) == 0;
     };
     if (cluster().Await(Duration::Seconds(200), is_calm)) return absl::OkStatus();

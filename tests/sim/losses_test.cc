@@ -77,9 +77,14 @@ TEST_P(LossesTest, LossesDoWhatWasSaid) {
   EXPECT_GE(std::min(all.promises, all.alarms), seeds.size());
 }
 
-TEST(LossRegressionTest, SeedsThatFoundFalsePromisesPass) {
-  for (const uint64_t seed : {7010825, 7020212, 7020273, 8020372, 8020529})
+TEST(LossRegressionTest, SeedsThatFoundFaultsPass) {
+  for (const uint64_t seed : {7010825, 7020212, 7020273, 8020372, 8020529, 8030045, 8030994})
     EXPECT_EQ(RunLosses(seed).status(), absl::OkStatus()) << "seed " << seed;
+}
+
+TEST(LossRegressionTest, AnOfferOfTheLeadIsNotTakenAmidAnEjection) {
+  EXPECT_EQ(RunCutCase(DrawLargeCutCase(8030068), 8030068, /*verbose=*/false).status(),
+            absl::OkStatus());
 }
 
 INSTANTIATE_TEST_SUITE_P(Parts, LossesTest, testing::Range<uint64_t>(0, kParts));

@@ -269,6 +269,31 @@ TEST_F(LossesTest, AHostWithoutDisksThatDoesNotReachAFollowerIsNamed) {
   EXPECT_THAT(WhatIf("hosts: 'c'")->cut_off_hosts(), testing::IsEmpty());
 }
 
+TEST_F(LossesTest, ALowerReplicationKeepsTheLastGoodCopy) {
+  LayOut("---");
+  cluster.node(3).Kill(/*refused=*/true);
+  cluster.Run(Duration::Seconds(5));
+  const uint64_t lineage = cluster.state().FindVolume("v")->lineage();
+  for (const uint32_t node : {1, 2})
+    cluster.node(node).scrub.emplace().add_lost()->set_lineage(lineage);
+  cluster.Run(Duration::Seconds(2));
+  const auto whole_rows = [this] {
+    return std::ranges::count_if(cluster.state().chains(), [](const auto& chain) {
+      return chain.second.desired_size() == 3;
+    });
+  };
+  ASSERT_EQ(Change<TemplateUpdateRequest>("name: 'default' replication: 2 propagate: true"),
+            absl::OkStatus());
+  cluster.Run(Duration::Seconds(10));
+  EXPECT_EQ(WhatIf("hosts: 'c'")->lose_data(), 1u);
+  EXPECT_THAT(Status().DebugString(), HasSubstr("a surplus mirror that is out"));
+  EXPECT_EQ(whole_rows(), 1);
+  for (const uint32_t node : {1, 2}) cluster.node(node).scrub.emplace();
+  cluster.Run(Duration::Seconds(10));
+  EXPECT_THAT(Status().DebugString(), testing::Not(HasSubstr("a surplus mirror that is out")));
+  EXPECT_EQ(whole_rows(), 0);
+}
+
 TEST_F(LossesTest, DamageInASnapshotCountsForWhatReadsIt) {
   LayOut("---");
   ASSERT_TRUE(cluster.CreateVolume("other", "default").ok());
@@ -401,6 +426,15 @@ TEST_F(LossesTest, ACutInOneDirectionIsNoReasonToRestartTheLeader) {
   EXPECT_THAT(votes->remedies(0).text(), HasSubstr("fix the network"));
   for (const Finding::Remedy& remedy : votes->remedies())
     EXPECT_TRUE(remedy.host() != "a" || remedy.commands().empty()) << remedy.text();
+}
+
+TEST_F(LossesTest, ForceIsAdvisedForARemovalOnlyIfEnoughDisksStay) {
+  Join("a", 1);
+  Join("b", 1);
+  Join("c", 1);
+  ASSERT_TRUE(cluster.CreateVolume("v", "default").ok());
+  EXPECT_THAT(Change<HostRemoveRequest>("name: 'c'").message(),
+              HasSubstr("or lower the replication"));
 }
 
 TEST_F(LossesTest, UnknownPartsAreRefused) {

@@ -87,18 +87,13 @@ TEST_F(ProjectStatusTest, AStallCountsIfItConcernsTheProject) {
   EXPECT_THAT(Said(), IsUnhealthy("the client is silent"));
 }
 
-TEST_F(ProjectStatusTest, AClientThatIsDownCounts) {
+TEST_F(ProjectStatusTest, AClientIsCalledDownOnlyIfItsHostIsHeard) {
   cluster.client(2).Kill(/*refused=*/true);
   cluster.Run(Duration::Seconds(1));
-  EXPECT_THAT(Said(), IsUnhealthy("the client of acme-v is down: start it"));
-}
-
-TEST_F(ProjectStatusTest, AClientThatFellSilentMayOnlyBeCutOff) {
-  cluster.client(2).mute = true;
-  cluster.Run(Duration::Seconds(3));
-  cluster.client(2).Kill(/*refused=*/false);
-  cluster.Run(Duration::Seconds(1));
   EXPECT_THAT(Said(), IsUnhealthy("the client of acme-v is down or cut off"));
+  cluster.AddNode(4, {}, "hypervisor");
+  cluster.Run(Duration::Seconds(1));
+  EXPECT_THAT(Said(), IsUnhealthy("the client of acme-v is down: start it"));
 }
 
 TEST_F(ProjectStatusTest, RecurringWaitsAreAWarning) {

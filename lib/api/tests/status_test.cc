@@ -48,7 +48,8 @@ TEST_F(StatusTest, TheStatusMissesOnlyWhoHasSomething) {
   cluster.Run(Duration::Seconds(5));
   const auto missed = Call<StatusAnswer>(StatusRequest());
   ASSERT_EQ(missed->reasons_size(), 1);
-  EXPECT_EQ(missed->reasons(0), "client 1 is down: start it, or check its log");
+  EXPECT_EQ(missed->reasons(0),
+            "client 1 is down or cut off: start it, or check its network and log");
 }
 
 TEST_F(StatusTest, TheSummaryNamesTheCauseAndThenUnavailableData) {

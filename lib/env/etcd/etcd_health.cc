@@ -19,6 +19,7 @@ constexpr uint64_t kDefaultQuotaBytes = uint64_t{2} << 30;  // members before 3.
 // A path with an MTU mismatch passes only small packets, and so no entries of etcd's log. Each
 // question fills a jumbo frame.
 constexpr size_t kProbeBytes = 9 << 10;
+constexpr size_t kMembersMax = 32;
 
 // One that refuses the question is there.
 bool IsAway(const grpc::Status& status) {
@@ -86,6 +87,7 @@ void EtcdHealth::AskAll() {
   etcd::StatusRequest request;
   request.mutable_padding()->resize(kProbeBytes);
   for (size_t i = 0; i < members_.size(); ++i) {
+    if (known_[i].has_left) continue;
     questions_.Ask<etcd::StatusResponse>(
         members_[i], "Maintenance/Status", request,
         [this, i](const grpc::Status& status, const etcd::StatusResponse& answer) {
@@ -94,7 +96,9 @@ void EtcdHealth::AskAll() {
     questions_.Ask<etcd::MemberListResponse>(
         members_[i], "Cluster/MemberList", etcd::MemberListRequest(),
         [this](const grpc::Status& status, const etcd::MemberListResponse& answer) {
-          if (status.ok()) OnMemberList(answer);
+          if (!status.ok()) return;
+          OnMemberList(answer);
+          if (!options_.probes_peer_ports) AddUnnamed(answer);
         });
   }
   ask_.StartIn(kAskEvery);
@@ -128,6 +132,34 @@ void EtcdHealth::OnStatus(Known& member, const grpc::Status& status,
       answer.dbsizequota() > 0 ? static_cast<uint64_t>(answer.dbsizequota()) : kDefaultQuotaBytes;
 }
 
+// The endpoints may be some of the members, but all of them vote.
+void EtcdHealth::AddUnnamed(const etcd::MemberListResponse& answer) {
+  const size_t named = options_.endpoints.size();
+  for (size_t i = named; i < known_.size(); ++i)
+    known_[i].has_left = !std::ranges::contains(answer.members(), known_[i].id, &etcd::Member::id);
+  // An endpoint that has never answered may be any member, by another address.
+  if (std::ranges::any_of(known_,
+                          [](const Known& one) { return one.id == 0 && one.health.name.empty(); }))
+    return;
+  for (const etcd::Member& member : answer.members()) {
+    const auto is_it = [&](const Known& one) {
+      return one.id == member.id() || (one.id == 0 && one.health.name == member.name());
+    };
+    if (member.clienturls().empty() || std::ranges::any_of(known_, is_it) ||
+        known_.size() >= kMembersMax)
+      continue;
+    EtcdOptions own = options_;
+    own.endpoints = {member.clienturls(0).substr(member.clienturls(0).rfind('/') + 1)};
+    absl::StatusOr<std::vector<EtcdMember>> made = MembersOf(own);
+    if (!made.ok()) return;  // The files were usable at the start; the next round tries again.
+    members_.push_back(std::move(made->front()));
+    Known& known = known_.emplace_back();
+    known.id = member.id();
+    known.health.address = own.endpoints.front();
+    ask_.StartIn(Duration());
+  }
+}
+
 void EtcdHealth::OnMemberList(const etcd::MemberListResponse& answer) {
   for (const etcd::Member& member : answer.members()) {
     for (Known& known : known_) {
@@ -149,7 +181,8 @@ void EtcdHealth::OnMemberList(const etcd::MemberListResponse& answer) {
 std::vector<EtcdMemberHealth> EtcdHealth::members() const {
   std::vector<EtcdMemberHealth> result;
   for (const Known& known : known_) {
-    if (!known.asked) return {};
+    if (!known.asked && result.size() < options_.endpoints.size()) return {};
+    if (!known.asked || known.has_left) continue;
     result.push_back(known.health);
     if (!known.peer_port) continue;
     result.back().peer_port_is_blocked =

@@ -65,7 +65,8 @@ class EtcdHealth {
   // Waits for gRPC's threads to be done with it.
   ~EtcdHealth();
 
-  // In the order of the endpoints. None until each has answered once, or has not in time.
+  // In the order of the endpoints, then those that only etcd names. None until each has answered
+  // once, or has not in time.
   std::vector<EtcdMemberHealth> members() const;
 
  private:
@@ -73,6 +74,7 @@ class EtcdHealth {
     EtcdMemberHealth health;
     uint64_t id = 0;  // 0: it has not answered yet
     bool asked = false;
+    bool has_left = false;  // only etcd named it, and no longer does
     // Once its address is known. Followers do not talk to each other, so nothing else shows that
     // they could not elect a leader.
     std::unique_ptr<PortProbe> peer_port;
@@ -85,11 +87,12 @@ class EtcdHealth {
   void ProbeAll();
   void CompareLogs();
   void OnStatus(Known& member, const grpc::Status& status, const etcd::StatusResponse& answer);
+  void AddUnnamed(const etcd::MemberListResponse& answer);
   void OnMemberList(const etcd::MemberListResponse& answer);
 
   Reactor& reactor_;
   const EtcdOptions options_;
-  const std::vector<EtcdMember> members_;
+  std::vector<EtcdMember> members_;
   std::vector<Known> known_;  // one for each member
   EtcdQuestions questions_;
   Timer ask_;

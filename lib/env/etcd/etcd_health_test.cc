@@ -25,7 +25,7 @@ class EtcdHealthTest : public testing::Test {
     health_ = *EtcdHealth::Make(reactor_, cluster_->options());
     EXPECT_TRUE(health_->members().empty());
   }
-  long Count(bool EtcdMemberHealth::*what) const {
+  long Count(bool EtcdMemberHealth::* what) const {
     return std::ranges::count(health_->members(), true, what);
   }
   bool Becomes(const std::function<bool()>& so) { return reactor_.RunUntil(so, kHealthLimit); }
@@ -48,6 +48,16 @@ TEST_F(EtcdHealthTest, SaysOfEachMemberWhatItAnswers) {
     EXPECT_GT(member.quota_bytes, member.database_bytes);
     EXPECT_TRUE(member.alarms.empty());
   }
+}
+
+TEST_F(EtcdHealthTest, AsksMembersThatAreNotAmongTheEndpoints) {
+  EtcdOptions options = cluster_->options();
+  options.endpoints.resize(1);
+  health_ = *EtcdHealth::Make(reactor_, options);
+  ASSERT_TRUE(Becomes([&] { return Count(&EtcdMemberHealth::answers) == 3; }));
+  cluster_->Kill(2);
+  ASSERT_TRUE(Becomes([&] { return Count(&EtcdMemberHealth::answers) == 2; }));
+  EXPECT_EQ(health_->members().size(), 3u);
 }
 
 TEST_F(EtcdHealthTest, SaysWhoIsAwayAndWhoHasNoMajority) {

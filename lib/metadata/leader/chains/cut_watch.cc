@@ -181,6 +181,7 @@ void CutWatch::OfferLead(const Silence& silence, Instant now) {
   const auto own = std::ranges::find_if(daemons, &DaemonHost::leads);
   if (daemons.size() < 2 || own == daemons.end()) {
     offered_since_.reset();
+    is_withdrawn_.reset();
     log_.OfferLead({}, "");
     return;
   }
@@ -218,11 +219,19 @@ void CutWatch::OfferLead(const Silence& silence, Instant now) {
     if (!is_heard || reported - silence.last_word >= kReportsLag) better.push_back(daemon.host);
   }
   offered_since_ = better.empty() ? std::nullopt : std::optional(offered_since_.value_or(now));
+  // An offer that was not taken is withdrawn before anybody is ejected. A daemon that took it
+  // amid the ejection would find some chains on each side.
+  const bool has_lapsed =
+      offered_since_ && now - *offered_since_ >= kTakenWithin && silence.recent != 0 && !awaits;
+  if (has_lapsed) better.clear();
+  if (has_lapsed != (is_withdrawn_ != nullptr)) {
+    is_withdrawn_ = has_lapsed ? std::make_shared<bool>(false) : nullptr;
+    if (has_lapsed) log_.WhenConfirmed([is_withdrawn = is_withdrawn_] { *is_withdrawn = true; });
+  }
   const bool may_pass =
       log_.OfferLead(better, absl::StrCat(own->host, ",", absl::StrJoin(worth, ",")));
-  if (may_pass && (awaits || (offered_since_ && now - *offered_since_ < kTakenWithin))) {
-    spared_ = silence.recent;
-  }
+  const bool may_be_taken = has_lapsed ? !*is_withdrawn_ : offered_since_.has_value();
+  if (may_pass && (awaits || may_be_taken)) spared_ = silence.recent;
 }
 
 }  // namespace storpool::metadata

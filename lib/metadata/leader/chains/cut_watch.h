@@ -8,6 +8,7 @@
 
 #include <array>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -60,6 +61,7 @@ class CutWatch {
   Instant settled_until_;            // links that went bad later do not count yet
   Instant next_offer_;
   std::optional<Instant> offered_since_;
+  std::shared_ptr<bool> is_withdrawn_;  // once the offer has lapsed: whether the log says so
   // The leader that handed over, and what it really served: no estimate for it is higher.
   std::optional<std::pair<std::string, Worth>> former_;
   NodeSet spared_ = 0;

@@ -11,6 +11,7 @@
 #include "lib/metadata/state/cluster/sites.h"
 #include "lib/metadata/state/volumes/lines.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
+#include "lib/placement/locate.h"
 #include "lib/placement/plan.h"
 
 namespace storpool::metadata {
@@ -147,6 +148,30 @@ std::vector<placement::Chain> ChainsFor(const State& state, const Table& table) 
   return chains;
 }
 
+// Whether a mirror that does not serve may have the only good copy of a block. One that serves
+// would have repaired it.
+bool MayNeedAbsentMirror(const State& state, const LiveView& live, const Table& table,
+                         uint32_t index) {
+  bool is_absent = false, may_be_damaged = false;
+  for (const ChainMember& member :
+       state.FindChain(table.id() << 16 | index)->config().named().members()) {
+    if (member.role() != CHAIN_ROLE_SERVING) {
+      is_absent = is_absent || state.FindDisk(member.disk()) != nullptr;
+      continue;
+    }
+    const auto is_here = [&](const LostBlock& block) {
+      const Line* line = state.FindLine(block.lineage());
+      const ChunkIndex chunk(static_cast<uint32_t>(block.offset_bytes() / kChunkBytes));
+      return line != nullptr && line->table() == table.id() &&
+             placement::Locate(LineageId(block.lineage()), chunk, table.chains()) == index;
+    };
+    const DiskRoom* room = live.room(member.disk());
+    may_be_damaged = may_be_damaged || room == nullptr || room->scrub().more_lost() ||
+                     std::ranges::any_of(room->scrub().lost(), is_here);
+  }
+  return is_absent && may_be_damaged;
+}
+
 void PlanOne(const State& state, const LiveView& live, const ChainSizes& sizes, const Table& table,
              const std::vector<placement::Disk>& disks, const std::set<uint32_t>& gone,
              std::map<DiskId, placement::Load> elsewhere, RelocationPlan& plan) {
@@ -174,6 +199,14 @@ void PlanOne(const State& state, const LiveView& live, const ChainSizes& sizes, 
       return gone.contains(disk) || state.FindDisk(disk) == nullptr;
     });
     if (state.cluster().relocator_off() && !lost) continue;
+    // A mirror that is replaced stays until its successor has every block. A surplus one would not.
+    if (table.replication() < chains[i].wanted.size() &&
+        MayNeedAbsentMirror(state, live, table, i)) {
+      plan.missing[table.id()] =
+          "a surplus mirror that is out may have the only good copy of a block: bring it back, or "
+          "forget its disk";
+      continue;
+    }
     ChainDesired& wanted = plan.desired.emplace_back();
     wanted.set_chain(raw);
     wanted.set_urgent(lost || record.urgent());
