@@ -286,11 +286,12 @@ TEST_F(LossesTest, ALowerReplicationKeepsTheLastGoodCopy) {
             absl::OkStatus());
   cluster.Run(Duration::Seconds(10));
   EXPECT_EQ(WhatIf("hosts: 'c'")->lose_data(), 1u);
-  EXPECT_THAT(Status().DebugString(), HasSubstr("a surplus mirror that is out"));
+  EXPECT_THAT(cluster.leader().live().relocation_blocked(),
+              HasSubstr("a surplus mirror that is out"));
   EXPECT_EQ(whole_rows(), 1);
   for (const uint32_t node : {1, 2}) cluster.node(node).scrub.emplace();
   cluster.Run(Duration::Seconds(10));
-  EXPECT_THAT(Status().DebugString(), testing::Not(HasSubstr("a surplus mirror that is out")));
+  EXPECT_EQ(cluster.leader().live().relocation_blocked(), "");
   EXPECT_EQ(whole_rows(), 0);
 }
 
