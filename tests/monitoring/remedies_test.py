@@ -251,14 +251,15 @@ class DriveRemediesTest(RemedyCase):
         for block in range(70):
             file.payload(block * 4096)
         self.scrub()
+        self.newcomer.apply("blocks-lost", "scrub it again")
+        self.await_scrub()
         for count in (64, 6):
+            cluster.wait(f"{count} blocks are listed", lambda count=count: cluster.ctl(
+                "disk 101 scrub").count("at offset") == count)
             listed = self.newcomer.apply("blocks-lost", "lists them")
             offsets = re.findall(r"at offset (\d+)", listed)
             self.assertEqual(len(offsets), count, listed)
             qemu_io(cluster, VOLUME, *(f"write -P 1 {offset} 4k" for offset in offsets))
-            cluster.wait("the list is empty", lambda: len(self.findings("blocks-lost")) == 1)
-            self.newcomer.apply("blocks-lost", "scrub it again")
-            self.await_scrub()
         self.await_end("blocks-lost")
         self.assert_whole()
 

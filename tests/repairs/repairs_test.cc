@@ -19,11 +19,11 @@ bool HasWord(const remedy::Remedy& remedy, const std::string& word) {
 // The first history that fails with the planted bug must pass without it.
 absl::Status FirstFailure(RepairOptions options) {
   for (uint64_t seed = 1; seed <= 60; ++seed) {
-    absl::Status status = RunRepairs(seed, options).status;
-    if (status.ok()) continue;
+    const RepairResult result = RunRepairs(seed, options);
+    if (result.status.ok()) continue;
     options.spoil = nullptr;
     EXPECT_EQ(RunRepairs(seed, options).status, absl::OkStatus()) << "seed " << seed;
-    return status;
+    return {result.status.code(), std::string(result.status.message()) + "\n" + result.notes};
   }
   return absl::OkStatus();
 }
