@@ -16,16 +16,18 @@ bool HasWord(const remedy::Remedy& remedy, const std::string& word) {
   });
 }
 
-// The first history that fails with the planted bug must pass without it.
-absl::Status FirstFailure(RepairOptions options) {
+// A planted bug can show in several ways, and one history must show it as `code`. Each history
+// that fails with the bug must pass without it.
+void ExpectCaught(const RepairOptions& options, absl::StatusCode code) {
+  RepairOptions unspoiled = options;
+  unspoiled.spoil = nullptr;
   for (uint64_t seed = 1; seed <= 60; ++seed) {
-    const RepairResult result = RunRepairs(seed, options);
-    if (result.status.ok()) continue;
-    options.spoil = nullptr;
-    EXPECT_EQ(RunRepairs(seed, options).status, absl::OkStatus()) << "seed " << seed;
-    return {result.status.code(), std::string(result.status.message()) + "\n" + result.notes};
+    const absl::Status status = RunRepairs(seed, options).status;
+    if (status.ok()) continue;
+    EXPECT_EQ(RunRepairs(seed, unspoiled).status, absl::OkStatus()) << "seed " << seed;
+    if (status.code() == code) return;
   }
-  return absl::OkStatus();
+  ADD_FAILURE() << "no history ends with " << code;
 }
 
 void ExpectRepaired(uint64_t seed, bool is_aged) {
@@ -94,8 +96,7 @@ TEST(RepairsTest, ACircularRemedyIsCaught) {
     if (HasWord(remedy, "force") && remedy.text().contains("those that are down"))
       remedy = remedy::Make("first replace the lost host", {"storpoolctl cluster token"});
   };
-  const absl::Status status = FirstFailure({{Fault::kHost, Fault::kRotation}, spoil});
-  EXPECT_EQ(status.code(), absl::StatusCode::kFailedPrecondition) << status;
+  ExpectCaught({{Fault::kHost, Fault::kRotation}, spoil}, absl::StatusCode::kFailedPrecondition);
 }
 
 // A join in place of a lost host is forced, where the host's drives would have done.
@@ -104,8 +105,7 @@ TEST(RepairsTest, ANeedlessForceIsCaught) {
     if (remedy.steps(0).action() == remedy::Do::SET_OPTION && HasWord(remedy, "disks"))
       remedy = remedy::Option("{}", {"force"});
   };
-  const absl::Status status = FirstFailure({{Fault::kDrive, Fault::kDrive, Fault::kHost}, spoil});
-  EXPECT_EQ(status.code(), absl::StatusCode::kDataLoss) << status;
+  ExpectCaught({{Fault::kDrive, Fault::kDrive, Fault::kHost}, spoil}, absl::StatusCode::kDataLoss);
 }
 
 }  // namespace
