@@ -131,7 +131,9 @@ std::string HealthChecker::StalledResync(const Chains& chains) {
   uint64_t syncing = 0;
   for (const auto& [chain, mirrors] : chains) syncing += mirrors.syncing;
   const uint64_t entries = cluster_.site().traffic.resync_entries;
-  if (syncing == 0 || syncing != syncing_ || entries != resync_entries_) progress_at_ = now;
+  // Stuck moves let others start, so a further resync is no progress.
+  if (syncing == 0 || syncing_ == 0 || syncing < syncing_ || entries != resync_entries_)
+    progress_at_ = now;
   syncing_ = syncing;
   resync_entries_ = entries;
   if (now - progress_at_ <= kStalledResyncAge + kNoticeTime) return "";
