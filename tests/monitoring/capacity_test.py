@@ -136,7 +136,9 @@ class CapacityTest(unittest.TestCase):
             cluster.wait_healthy()
             cluster.ctl("placementGroup default rmDisk 201")
             cluster.ctl("relocator", "status", "--watch")
-            self.assertEqual(available(cluster), cluster.ctl_json("capacity")["usable"] // 2)
+            # Free space excludes the few blocks that the disk has stored or reserved.
+            self.assertAlmostEqual(available(cluster), cluster.ctl_json("capacity")["usable"] // 2,
+                                   delta=PIECE)
             Newcomer(cluster).apply("disk-unused", "add it", GROUP="default")
             cluster.wait("all findings have ended", lambda: not findings_of(cluster), poll_s=0.5)
 
