@@ -76,7 +76,9 @@ def main() -> None:
         print(f"Emptied {cache}, because these packages changed: {', '.join(changed)}.\n"
               "Run 'bazel clean' in clones that were built before the change.")
     BAZELRC.parent.mkdir(exist_ok=True)
-    BAZELRC.write_text(f"build --disk_cache={shlex.quote(str(cache))}\n")
+    # Without the guard, a file that is edited during a build leaves a wrong entry for all clones.
+    BAZELRC.write_text(f"build --disk_cache={shlex.quote(str(cache))}\n"
+                       "build --experimental_guard_against_concurrent_changes\n")
 
 
 if __name__ == "__main__":
