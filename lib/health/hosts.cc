@@ -85,6 +85,7 @@ std::string HostOfDaemon(const HostsView& view, const MetadataStatusAnswer::Daem
 bool MayBeCutOff(const metadata::Leader& leader, uint32_t client) {
   const metadata::State& state = leader.state();
   const metadata::LiveView& live = leader.live();
+  if (live.IsHeardByNode(client)) return true;
   const std::string host = metadata::HostOfClient(state, live, client);
   return host.empty() || std::ranges::none_of(state.nodes(), [&](const auto& node) {
            const uint32_t id = node.second.id();

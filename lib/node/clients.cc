@@ -128,6 +128,13 @@ void Clients::CloseRevoked() {
   }
 }
 
+void Clients::ReportHeard(Heartbeat& beat) const {
+  for (const auto& [ref, client] : clients_) {
+    const link::Connection& connection = client->connection();
+    if (connection.is_heard()) beat.add_heard_clients(connection.peer().client.value());
+  }
+}
+
 void Clients::StopReading() {
   reading_stopped_ = true;
   for (auto& [ref, client] : clients_) client->Pause();

@@ -14,6 +14,7 @@
 #include "lib/link/connection.h"
 #include "lib/node/services.h"
 #include "lib/wire/messages.h"
+#include "storpool/v1/control.pb.h"
 
 namespace storpool::node {
 
@@ -38,6 +39,8 @@ class Clients {
   // Takes no more requests; answers still go out.
   void StopReading();
   void Stop();
+  // Fills in Heartbeat.heard_clients.
+  void ReportHeard(Heartbeat& beat) const;
 
  private:
   class Client;

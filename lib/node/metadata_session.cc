@@ -11,6 +11,7 @@
 #include "lib/model/cluster_level.h"
 #include "lib/node/chain_table.h"
 #include "lib/node/changed_blocks.h"
+#include "lib/node/clients.h"
 #include "lib/node/disk_history.h"
 #include "lib/node/disk_host.h"
 #include "lib/node/drive_changes.h"
@@ -367,6 +368,7 @@ void MetadataSession::Beat() {
     ReportRefusedSessions(*disk, room);
   }
   if (services_.reactor_index == 0) beat.set_heard_nodes(peers_.HeardNodes());
+  clients_.ReportHeard(beat);
   changes_.Report(beat);
   meter_.AddActivity(beat);
   meter_.AddDelays(drives_, services_.reactor.Now() - beat_.at(), *beat.mutable_delays());

@@ -45,6 +45,24 @@ TEST_F(MovesTest, AnotherClientGoesOnWhenTheCopierLosesItsNodes) {
   EXPECT_TRUE(scene_.Holds({1}, "m"));
 }
 
+TEST_F(MovesTest, AClientThatOnlyMetadataDoesNotHearIsNotFenced) {
+  scene_.cluster().site().control.CutOff("client11", true);
+  EXPECT_TRUE(Says(MoveTo("new"), "client 11 still uses the volume, but does not reach metadata"));
+  scene_.cluster().metadata().Crash(/*power_lost=*/false);  // The link is then down, not silent.
+  scene_.cluster().metadata().Start();
+  scene_.Run(10);
+  EXPECT_TRUE(Says(MoveTo("new"), "client 11 still uses the volume"));
+  scene_.WriteRound(2, "m");
+  SnapshotCreateRequest snapshot;
+  snapshot.add_volumes()->set_volume("m");
+  EXPECT_TRUE(Says(scene_.Call(snapshot).status(), "client 11 still uses the volume"));
+  scene_.WriteRound(3, "m");
+  scene_.cluster().site().control.CutOff("client11", false);
+  scene_.Run(10);
+  Snapshot("later");
+  EXPECT_TRUE(scene_.Holds({1, 2, 3}, "m"));
+}
+
 TEST_F(MovesTest, TheDestinationIsCheckedAgainAtTheSwitch) {
   const uint64_t source = Get().lineage();
   scene_.cluster().SetLateness(ControlNetwork::kMetadata, "client11", Duration::Millis(500));

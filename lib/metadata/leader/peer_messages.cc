@@ -154,6 +154,7 @@ void Leader::OnHeartbeat(const PeerState& peer, const Heartbeat& message) {
       .security = message.security();
   if (peer.kind == PeerKind::kNode) {
     live_.SetOpening(peer.id, message);
+    live_.SetHeardClients(peer.id, message);
     drive_orders_.OnHeartbeat(peer.id, message);
     live_.FactsOfNode(peer.id).heard_nodes =
         message.has_heard_nodes() ? std::optional(message.heard_nodes()) : std::nullopt;

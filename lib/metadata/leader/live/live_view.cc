@@ -41,6 +41,19 @@ std::map<std::pair<uint32_t, uint32_t>, std::string> LiveView::ClosedDisks() con
   return all;
 }
 
+bool LiveView::IsHeardByNode(uint32_t client) const {
+  return std::ranges::any_of(heard_clients_, [&](const auto& heard) {
+    const PeerFacts* node = Find(nodes_, heard.first);
+    return node != nullptr && node->up && std::ranges::binary_search(heard.second, client);
+  });
+}
+
+void LiveView::SetHeardClients(uint32_t node, const Heartbeat& beat) {
+  std::vector<uint32_t>& heard = heard_clients_[node];
+  heard.assign(beat.heard_clients().begin(), beat.heard_clients().end());
+  std::ranges::sort(heard);
+}
+
 void LiveView::SetOpening(uint32_t node, const Heartbeat& beat) {
   unopened_.erase(unopened_.lower_bound({node, 0}), unopened_.upper_bound({node, UINT32_MAX}));
   for (const UnopenedDisk& disk : beat.unopened()) unopened_[{node, disk.disk()}] = disk;

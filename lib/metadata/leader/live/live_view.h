@@ -86,6 +86,8 @@ class LiveView {
   PeerFacts client(uint32_t id) const { return Get(clients_, id); }
   RequestReport requests(uint32_t client) const { return Get(requests_, client); }
   SlowRequests slow_requests(uint32_t client) const { return Get(slow_requests_, client); }
+  // By the last heartbeats. Such a client runs and serves its guests, even if it is not up.
+  bool IsHeardByNode(uint32_t client) const;
   // nullptr if none was reported since this leader began.
   const DiskRoom* room(uint32_t disk) const { return Find(rooms_, disk); }
   // As its node registered it; nullptr if that was before this leader began.
@@ -149,6 +151,7 @@ class LiveView {
   PeerFacts& FactsOfNode(uint32_t id) { return nodes_[id]; }
   PeerFacts& FactsOfClient(uint32_t id) { return clients_[id]; }
   void SetRequests(uint32_t client, RequestReport report);
+  void SetHeardClients(uint32_t node, const Heartbeat& beat);
   void SetRoom(const DiskRoom& room) { rooms_[room.disk()] = room; }
   void SetHere(const DiskHere& disk) { devices_[disk.id()] = disk.device(); }
   // What the heartbeat does not name is not being opened there, locked or unopened.
@@ -198,8 +201,9 @@ class LiveView {
 
   std::map<uint32_t, PeerFacts> nodes_;
   std::map<uint32_t, PeerFacts> clients_;
-  std::map<uint32_t, RequestReport> requests_;      // by client
-  std::map<uint32_t, SlowRequests> slow_requests_;  // by client
+  std::map<uint32_t, RequestReport> requests_;               // by client
+  std::map<uint32_t, SlowRequests> slow_requests_;           // by client
+  std::map<uint32_t, std::vector<uint32_t>> heard_clients_;  // by node; sorted
   std::map<uint32_t, DiskRoom> rooms_;
   std::map<uint32_t, DiskDevice> devices_;
   std::map<std::pair<uint32_t, uint32_t>, uint32_t> opened_percents_;  // node, disk

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "lib/metadata/leader/live/sections.h"
 
 namespace storpool::metadata {
@@ -71,7 +72,17 @@ void AnswerOver(const Context& context, uint64_t id, uint32_t client) {
 
 bool IsClientLost(const Context& context, uint32_t client, Instant since) {
   const PeerFacts facts = context.live.client(client);
-  return !facts.up && context.Now() - std::max(since, facts.last_heard) >= context.options.ejection;
+  return !facts.up && !context.live.IsHeardByNode(client) &&
+         context.Now() - std::max(since, facts.last_heard) >= context.options.ejection;
+}
+
+std::string WhyCutOff(const Context& context, uint32_t client) {
+  const PeerFacts facts = context.live.client(client);
+  const bool is_silent = !facts.up || context.Now() - facts.last_heard >= context.options.ejection;
+  if (!is_silent || !context.live.IsHeardByNode(client)) return "";
+  return absl::StrCat("client ", client,
+                      " still uses the volume, but does not reach metadata; fix its network, or "
+                      "detach the volume by force");
 }
 
 void RenewSessionOf(const Context& context, const Attachment& attachment) {

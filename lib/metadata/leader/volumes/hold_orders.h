@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <map>
+#include <string>
 
 #include "lib/metadata/leader/core/context.h"
 #include "lib/metadata/leader/volumes/hold.h"
@@ -25,8 +26,11 @@ void ResendHolds(const Context& context, const Holds& holds, uint32_t client);
 void AnswerOver(const Context& context, uint64_t id, uint32_t client);
 
 // Whether the client is down, and has been silent for too long after `since`. Its fence fails its
-// requests, so a link that is down for a moment must not count, as all are under a new leader.
+// requests, so a link that is down for a moment must not count, as all are under a new leader. Nor
+// does a client that nodes still hear.
 bool IsClientLost(const Context& context, uint32_t client, Instant since);
+// Why such a client holds up an operation; empty if it is not one.
+std::string WhyCutOff(const Context& context, uint32_t client);
 // Fences a session that cannot be held. The next one writes the newest layer.
 void RenewSessionOf(const Context& context, const Attachment& attachment);
 

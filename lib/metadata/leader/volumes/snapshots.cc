@@ -122,6 +122,10 @@ std::string Snapshots::WhoIsLate(const OperationRecord& operation, const Hold& h
   std::set<uint32_t> disks;
   for (const auto& one : operation.snapshots()) {
     disks.merge(lines_.Lacking(state_, one.snapshot().lineage(), one.version()));
+    for (const AttachmentRecord* writer : state_.WritersBelow(one.volume(), one.next_layer())) {
+      if (std::string why = WhyCutOff(context_, writer->attachment().client()); !why.empty())
+        return why;
+    }
   }
   if (!disks.empty()) {
     return absl::StrCat("disks ", absl::StrJoin(disks, ", "), " do not answer; see status");

@@ -98,6 +98,7 @@ std::string VolumeMoves::WhyNotPaused(const VolumeMove& move, const Progress& pr
     const Attachment& a = it->second.attachment();
     if (!a.granted() || progress.paused.contains({a.client(), a.generation()})) continue;
     if (IsClientLost(context_, a.client(), progress.since)) continue;
+    if (std::string why = WhyCutOff(context_, a.client()); !why.empty()) return why;
     return absl::StrCat("the requests of client ", a.client(),
                         " did not end in time, because of that client or a node; see status");
   }
