@@ -31,8 +31,9 @@ std::string WhyNothingChanges(const MetadataStatusAnswer& status) {
 
 // The parts of which metadata cannot lose one, for people.
 std::string WhoIsNeeded(const MetadataStatusAnswer& status, const Voting& voting) {
-  const bool has_cut = std::ranges::any_of(
-      status.daemons(), [](const auto& daemon) { return !daemon.unreached().empty(); });
+  const bool has_cut =
+      std::ranges::any_of(status.daemons(), &MetadataStatusAnswer::Daemon::unreached_size) ||
+      std::ranges::any_of(status.etcd(), &MetadataStatusAnswer::EtcdMember::unreached_members_size);
   if (!has_cut) {
     if (voting.Votes() > QuorumOf(status)) return "the leader";
     return std::ranges::count_if(status.daemons(), CanTakeOver) > 1
@@ -47,7 +48,8 @@ std::string WhoIsNeeded(const MetadataStatusAnswer& status, const Voting& voting
       continue;
     }
     const Voting::Part& part = voting.parts()[i];
-    names.push_back(part.daemon != nullptr ? NameOfDaemon(*part.daemon) : "etcd at " + part.ip);
+    names.push_back(part.daemon != nullptr ? NameOfDaemon(*part.daemon)
+                                           : "etcd at " + part.member->address());
   }
   return absl::StrJoin(names, " or ");
 }
@@ -61,7 +63,19 @@ std::string WhatMayBeLost(const MetadataStatusAnswer& status) {
   return absl::StrCat("if ", WhoIsNeeded(status, voting), " is lost, nothing can be changed");
 }
 
-void AddLinkWarnings(MetadataStatusAnswer& status) {
+void AddLinkWarning(const std::string& ends, const std::string& cause, const std::string& until,
+                    MetadataStatusAnswer& status) {
+  AddWarning({.text = absl::StrCat("the link between ", ends, " is broken: ", status.outlook()),
+              .cause = cause,
+              .ends = until,
+              .remedy = "fix the network between them (firewall, routes, MTU, cables)",
+              .steps = {remedy::Do::REPAIR_NETWORK},
+              .kind = "metadata-link",
+              .subject = ends},
+             status);
+}
+
+void AddLinksOfDaemons(MetadataStatusAnswer& status) {
   const auto& daemons = status.daemons();
   std::set<std::pair<int, int>> links;
   for (int from = 0; from < daemons.size(); ++from) {
@@ -69,19 +83,26 @@ void AddLinkWarnings(MetadataStatusAnswer& status) {
       const auto to = std::ranges::find(daemons, name, &MetadataStatusAnswer::Daemon::name);
       const auto index = static_cast<int>(to - daemons.begin());
       if (to == daemons.end() || !links.insert(std::minmax(from, index)).second) continue;
-      const std::string ends = NameOfDaemon(daemons[from]) + " and " + NameOfDaemon(*to);
-      AddWarning(
-          {.text = absl::StrCat("the link between ", ends, " is broken: ", status.outlook()),
-           .cause = absl::StrCat("both metadata daemons run, but that at ", daemons[from].address(),
-                                 " does not reach the etcd ports of that at ", to->address(),
-                                 ", or the link is slow, loses packets or passes only small ones"),
-           .ends = "the link has worked for 20 s",
-           .remedy = "fix the network between them (firewall, routes, MTU, cables)",
-           .steps = {remedy::Do::REPAIR_NETWORK},
-           .kind = "metadata-link",
-           .subject = ends},
-          status);
+      AddLinkWarning(
+          NameOfDaemon(daemons[from]) + " and " + NameOfDaemon(*to),
+          absl::StrCat("both metadata daemons run, but that at ", daemons[from].address(),
+                       " does not reach the etcd ports of that at ", to->address(),
+                       ", or the link is slow, loses packets or passes only small ones"),
+          "the link has worked for 20 s", status);
     }
+  }
+}
+
+void AddLinksOfMembers(MetadataStatusAnswer& status) {
+  std::set<std::pair<std::string, std::string>> links;
+  for (const MetadataStatusAnswer::EtcdMember& member : status.etcd()) {
+    for (const std::string& other : member.unreached_members())
+      links.insert(std::minmax(member.address(), other));
+  }
+  for (const auto& [one, other] : links) {
+    AddLinkWarning(absl::StrCat("etcd at ", one, " and etcd at ", other),
+                   "both members run, but have no connection between their peer ports",
+                   "they are connected again", status);
   }
 }
 
@@ -107,7 +128,8 @@ void AddOutlook(MetadataStatusAnswer& status) {
   const std::string why = WhyNothingChanges(status);
   status.set_stands_still(!why.empty());
   status.set_outlook(why.empty() ? WhatMayBeLost(status) : "nothing can be changed now: " + why);
-  AddLinkWarnings(status);
+  AddLinksOfDaemons(status);
+  AddLinksOfMembers(status);
 }
 
 std::string NameOfDaemon(const MetadataStatusAnswer::Daemon& daemon) {

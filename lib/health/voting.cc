@@ -17,8 +17,11 @@ uint64_t OnlyPart(size_t index) { return uint64_t{1} << index; }
 std::string IpOf(const std::string& address) { return address.substr(0, address.rfind(':')); }
 
 bool IsUnreachedFrom(const Voting::Part& to, const Voting::Part& from) {
-  return to.member != nullptr && from.daemon != nullptr &&
-         std::ranges::count(to.member->unreached_from(), from.daemon->name()) > 0;
+  if (to.member == nullptr) return false;
+  return (from.daemon != nullptr &&
+          std::ranges::contains(to.member->unreached_from(), from.daemon->name())) ||
+         (from.member != nullptr &&
+          std::ranges::contains(from.member->unreached_members(), to.member->address()));
 }
 
 // One that this daemon does not reach counts only if its own daemon shows that it is alive.

@@ -110,6 +110,17 @@ TEST_F(LossesTest, ABrokenLinkBetweenFollowersEndsFailover) {
   EXPECT_FALSE(Call<MaintenanceStatusAnswer>(check)->may_stop());
 }
 
+TEST_F(LossesTest, SoDoesOneBetweenMembersOfAnExternalEtcd) {
+  LayOut("---");
+  quorum_.status.set_etcd_is_own(false);
+  quorum_.status.mutable_etcd(1)->add_unreached_members("c:7488");
+  health::AddOutlook(quorum_.status);
+  EXPECT_THAT(Status().warnings(),
+              testing::Contains("the link between etcd at b:7488 and etcd at c:7488 is broken: if "
+                                "etcd at a:7488 is lost, nothing can be changed"));
+  EXPECT_THAT(Status().survival().except(), ElementsAre("host a"));
+}
+
 TEST_F(LossesTest, NoNodeOfASiteThatIsCutOffIsCalledDead) {
   LayOut("xyzy");
   health::NoteUnreached("b", {"a:7488"}, [](const std::string&) { return true; }, quorum_.status);

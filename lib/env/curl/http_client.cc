@@ -133,6 +133,10 @@ absl::StatusOr<HttpAnswer> HttpClient::Send(const HttpRequest& request) {
   curl->set(handle, CURLOPT_HEADERFUNCTION, TakeHeader);
   curl->set(handle, CURLOPT_HEADERDATA, &reception);
   if (!options_.ca_file.empty()) curl->set(handle, CURLOPT_CAINFO, options_.ca_file.c_str());
+  if (!options_.certificate_file.empty()) {
+    curl->set(handle, CURLOPT_SSLCERT, options_.certificate_file.c_str());
+    curl->set(handle, CURLOPT_SSLKEY, options_.key_file.c_str());
+  }
   if (request.body != nullptr) {
     curl->set(handle, CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request.body->size()));
     curl->set(handle, CURLOPT_POSTFIELDS, request.body->data());

@@ -36,6 +36,7 @@ class HttpClient {
     std::string ca_file, proxy;  // either may be empty
     size_t answer_bytes_max = 0;
     long seconds_max = 0;  // of a request; 0: as long as it makes progress
+    std::string certificate_file = "", key_file = "";  // of the client; both may be empty
   };
 
   explicit HttpClient(Options options) : options_(std::move(options)) {}

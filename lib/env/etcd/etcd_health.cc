@@ -1,10 +1,12 @@
 #include "lib/env/etcd/etcd_health.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "lib/env/etcd/etcd_links.h"
 #include "lib/env/etcd/etcd_member.h"
 #include "third_party/etcd/storpool/etcd.pb.h"
 
@@ -14,6 +16,7 @@ namespace {
 constexpr Duration kAskEvery = Duration::Seconds(5);
 constexpr Duration kAskSoon = Duration::Seconds(1);  // in a state that usually passes quickly
 constexpr Duration kProbeEvery = Duration::Millis(500);
+constexpr Duration kReadLinksEvery = Duration::Seconds(2);
 constexpr Duration kStatusTimeout = Duration::Seconds(3);
 constexpr uint64_t kDefaultQuotaBytes = uint64_t{2} << 30;  // members before 3.6 do not tell theirs
 // A path with an MTU mismatch passes only small packets, and so no entries of etcd's log. Each
@@ -66,7 +69,7 @@ EtcdHealth::EtcdHealth(Reactor& reactor, EtcdOptions options, std::vector<EtcdMe
       ask_(reactor, [this] { AskAll(); }) {
   for (size_t i = 0; i < members_.size(); ++i) known_[i].health.address = members_[i].address;
   AskAll();
-  if (options_.probes_peer_ports) ProbeAll();
+  options_.probes_peer_ports ? ProbeAll() : ReadLinks();
 }
 
 EtcdHealth::~EtcdHealth() = default;
@@ -109,6 +112,23 @@ void EtcdHealth::ProbeAll() {
     if (member.peer_port) member.peer_port->Try();
   }
   probe_.StartIn(kProbeEvery);
+}
+
+void EtcdHealth::ReadLinks() {
+  if (links_ == nullptr) links_ = std::make_unique<EtcdLinks>(options_);
+  std::map<uint64_t, std::string> addresses;
+  for (const Known& member : known_) {
+    if (member.id != 0 && member.health.answers && !member.has_left)
+      addresses[member.id] = member.health.address;
+  }
+  links_->Poll(addresses);
+  for (Known& member : known_) {
+    member.health.unreached.clear();
+    for (const auto& [id, address] : addresses) {
+      if (links_->broken().contains({member.id, id})) member.health.unreached.push_back(address);
+    }
+  }
+  read_links_.StartIn(kReadLinksEvery);
 }
 
 void EtcdHealth::OnStatus(Known& member, const grpc::Status& status,

@@ -25,6 +25,7 @@ class StatusResponse;
 
 namespace storpool::env {
 
+class EtcdLinks;
 struct EtcdMember;
 
 struct EtcdMemberHealth {
@@ -33,6 +34,9 @@ struct EtcdMemberHealth {
   bool answers = false;
   bool peer_port_is_blocked = false;  // from here, or it loses packets, although it answers
   Duration round_trip;                // to its peer port; zero: unknown
+  // Addresses of the running members to which it has no connection. Only if peer ports are not
+  // probed.
+  std::vector<std::string> unreached;
   Instant answers_since;
   bool leads = false;
   bool lacks_leader = false;  // it answers, and has no majority with it
@@ -85,6 +89,7 @@ class EtcdHealth {
   EtcdHealth(Reactor& reactor, EtcdOptions options, std::vector<EtcdMember> members);
   void AskAll();
   void ProbeAll();
+  void ReadLinks();
   void CompareLogs();
   void OnStatus(Known& member, const grpc::Status& status, const etcd::StatusResponse& answer);
   void AddUnnamed(const etcd::MemberListResponse& answer);
@@ -97,6 +102,8 @@ class EtcdHealth {
   EtcdQuestions questions_;
   Timer ask_;
   Timer probe_{reactor_, [this] { ProbeAll(); }};
+  std::unique_ptr<EtcdLinks> links_;
+  Timer read_links_{reactor_, [this] { ReadLinks(); }};
 };
 
 }  // namespace storpool::env

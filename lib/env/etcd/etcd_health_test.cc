@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "absl/strings/str_cat.h"
+#include "lib/env/etcd/etcd_links.h"
 #include "lib/env/etcd/testing/etcd_cluster.h"
 #include "lib/env/posix/posix_reactor.h"
 
@@ -68,6 +69,15 @@ TEST_F(EtcdHealthTest, SaysWhoIsAwayAndWhoHasNoMajority) {
   cluster_->Stop(2);
   ASSERT_TRUE(Becomes([&] { return Count(&EtcdMemberHealth::lacks_leader) == 1; }));
   EXPECT_TRUE(health_->members()[0].lacks_leader);
+}
+
+TEST(EtcdLinksTest, OnlyPeersWithAConnectionCount) {
+  EXPECT_EQ(ActivePeersIn(R"(# TYPE etcd_network_active_peers gauge
+etcd_network_active_peers{Local="1",Remote="fd422379fda50e48"} 1
+etcd_network_active_peers{Local="1",Remote="2"} 0
+etcd_network_disconnected_peers_total{Local="1",Remote="3"} 1
+etcd_network_active_peers{Local="1",Remote=")"),
+            std::set<uint64_t>{0xfd422379fda50e48});
 }
 
 TEST(EtcdProgressTest, RevisionsOfOneLogDifferByAtMostItsEntries) {

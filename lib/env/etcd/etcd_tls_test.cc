@@ -7,6 +7,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "lib/env/etcd/etcd_links.h"
 #include "lib/env/etcd/etcd_store.h"
 #include "lib/env/etcd/testing/etcd_cluster.h"
 #include "lib/env/etcd/testing/operations.h"
@@ -68,6 +69,12 @@ class EtcdTlsTest : public testing::Test {
   PosixReactor reactor_;
   std::unique_ptr<EtcdCluster> cluster_;
 };
+
+TEST_F(EtcdTlsTest, MetricsAreReadWithTheSameCertificates) {
+  const std::string& member = cluster_->options().endpoints[0];
+  EXPECT_TRUE(EtcdLinks(ours_).Ask(member).has_value());
+  EXPECT_FALSE(EtcdLinks(others_).Ask(member).has_value());
+}
 
 TEST_F(EtcdTlsTest, SaysInOneSentenceWhoseCertificateIsWrong) {
   EXPECT_EQ(Ask(ours_), "");

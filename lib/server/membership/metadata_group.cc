@@ -119,6 +119,7 @@ void EtcdMetadataGroup::AddMember(const env::EtcdMemberHealth& member,
   one.set_database_bytes(member.database_bytes);
   one.set_quota_bytes(member.quota_bytes);
   for (const std::string& alarm : member.alarms) one.add_alarms(alarm);
+  for (const std::string& address : member.unreached) one.add_unreached_members(address);
   for (MetadataStatusAnswer::Daemon& daemon : *answer.mutable_daemons()) {
     if (!member.diverged || daemon.name() != member.name) continue;
     daemon.set_diverged("its etcd member has applied other entries than the other members");
