@@ -59,6 +59,18 @@ void ExplainStall(const metadata::Leader& leader, const Disk& target,
                 {Do::REPAIR_NETWORK, "storpoolctl doctor"}, Subject("node", source->disk().node()));
     return;
   }
+  // No restart helps then, and none is safe: the target may have the only good copy of a block.
+  for (const uint32_t id : sources) {
+    const DiskRoom* source = leader.live().room(id);
+    if (source == nullptr || source->scrub().lost().empty()) continue;
+    draft
+        .Because(absl::StrCat("disk ", id,
+                              ", its source, has damaged blocks that no mirror has repaired"))
+        .Remedy(
+            "overwrite them, or restore them from a backup of the volume; this command lists them",
+            {{"storpoolctl disk $0 scrub", id}});
+    return;
+  }
   if (const std::string why = WhyNotReadmitted(leader, target.id(), now); !why.empty()) {
     draft.Because(why).Remedy(
         "wait, since another restart prolongs this; the alarms say why it went out",
@@ -93,6 +105,9 @@ std::string WhyNotReadmitted(const metadata::Leader& leader, uint32_t disk, Inst
 Findings OfStalledResyncs(const metadata::Leader& leader, Instant now) {
   std::map<uint32_t, std::vector<metadata::Transfer>> by_target;
   for (const metadata::Transfer& transfer : leader.live().transfers().Stalled(now)) {
+    // If its source is out, that is the cause, and has its own finding.
+    const metadata::DiskRecord* source = leader.state().FindDisk(transfer.source);
+    if (source == nullptr || source->disk().state() != Disk::UP) continue;
     by_target[transfer.target].push_back(transfer);
   }
   Findings findings;

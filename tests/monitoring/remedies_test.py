@@ -124,9 +124,8 @@ class RemediesTest(RemedyCase):
         qemu_io(cluster, VOLUME, "write -P 2 0 4k")
         DiskFile(cluster.nodes[1].disks[0]).payload(0)
         cluster.nodes[2].start()
-        self.await_stall("overwrite it")
-        self.assertIn("overwrite it", self.newcomer.apply("resync-stalled", "the alarms"))
-        self.newcomer.apply("resync-stalled", "restart the disk's node")
+        self.await_stall("damaged blocks")
+        self.assertIn(VOLUME, self.newcomer.apply("resync-stalled", "overwrite them"))
         qemu_io(cluster, VOLUME, "write -P 1 0 4k")
         self.assert_whole()
 
