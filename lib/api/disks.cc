@@ -166,7 +166,8 @@ void Admin::Call(const DiskForgetRequest& request, Done<ChangeAnswer> done) {
   metadata::Command command;
   command.mutable_forget_disk()->set_disk(request.disk());
   metadata::Caller caller = done.caller();
-  // Its node may still hold the drive, and would refuse a new disk with that id or path.
+  // Its node may still hold the drive, and would refuse a new disk with that id or path. The order
+  // fails only if the node is not connected, and a dead node is the usual reason to forget a disk.
   auto release = [this, id = request.disk(), node = is_away ? disk->disk().node() : 0,
                   done = std::move(done)](absl::StatusOr<ChangeAnswer> answer) mutable {
     DriveOrder order;

@@ -211,11 +211,19 @@ health::Findings Admin::OfStandbys(const MetadataStatusAnswer& status) const {
           "fewer than three daemons run, or in too few sites, and these hosts can take up the role")
       .Until("three daemons vote, which normally takes seconds")
       .Remedy("wait", {remedy::Do::WAIT, "storpoolctl metadata status"});
+  // Installed hosts have their directories in the same place.
+  const bool is_installed = self_.runner.kind() == Runner::SYSTEMD && !status.folder().empty();
+  const remedy::Steps move_aside = health::WhileStopped(
+      {is_installed ? remedy::Step("mv -T --backup=numbered $0 $0.former", status.folder())
+                    : "mv -T --backup=numbered METADATA_FOLDER METADATA_FOLDER.former"});
   for (const std::string& host : hosts) {
-    remedy::Steps steps =
-        health::WhileStopped({"mv -T --backup=numbered METADATA_FOLDER METADATA_FOLDER.former"});
-    steps.insert(steps.begin(), remedy::Step(remedy::Do::READ_LOG, {remedy::kMetadata}));
-    draft.Remedy("see {}; move a directory from before a restore aside", steps, "host " + host);
+    draft
+        .Remedy(
+            "start its metadata daemon; if that does not join, see {}",
+            {{remedy::Do::START, {remedy::kMetadata}}, {remedy::Do::READ_LOG, {remedy::kMetadata}}},
+            "host " + host)
+        .Remedy("if that daemon was removed, or missed a restore, move its directory aside",
+                move_aside, "host " + host);
   }
   return findings;
 }
