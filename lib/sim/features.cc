@@ -130,6 +130,8 @@ constexpr auto kFeatureRows = [] {
       {kDashboard, "dashboard", 35, "a user views and changes volumes in the dashboard; changes",
        {}, {kOldLevel, kRollbacks}},
       {kLosses, "losses", 15, "first, a cluster of a drawn layout has losses (loss_run.h); losses"},
+      // It needs storpoolctl, which lib/ cannot link, so tests/sim/child_run.cc runs it.
+      {kRepairs, "repairs", 13, "then an operator repairs another (tests/repairs); remedies"},
   });
   // clang-format on
 }();

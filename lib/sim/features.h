@@ -100,6 +100,7 @@ enum class Feature : uint8_t {
   kSecondWriters,
   kDashboard,
   kLosses,
+  kRepairs,
   kCount,
 };
 

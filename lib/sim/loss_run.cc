@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "lib/metadata/shared_log/roster.h"
 #include "lib/metadata/state/cluster/hosts.h"
 #include "lib/sim/admin_commands.h"
 #include "lib/sim/loss_check.h"
@@ -18,6 +19,8 @@ constexpr uint32_t kLossChains = 8;
 constexpr int kLossRounds = 3;
 // Then every daemon has said whom it reaches.
 constexpr Duration kRenewedWithin = Duration::Seconds(6);
+// Then the leader has read that. The manual allows 15 s.
+constexpr Duration kReadWithin = kRenewedWithin + shared_log::Roster::kRenewEvery;
 
 // Hosts take the sites in turn, so that the first three, which run metadata, are spread.
 std::vector<HostPlan> DrawHosts(Random& random) {
@@ -170,11 +173,19 @@ class LossRun {
     return absl::DeadlineExceededError("I8: it does not heal: " + StatusOf(cluster()).summary());
   }
 
+  // The reports of daemons can come after the calm, although they are from before the last repair.
+  bool HasOutdatedReport() {
+    const MetadataStatusAnswer metadata = cluster().metadata().admin().StatusOfMetadata();
+    return cluster().world().now() - healed_at_ < kReadWithin &&
+           std::ranges::any_of(metadata.etcd(),
+                               &MetadataStatusAnswer::EtcdMember::unreached_from_size);
+  }
+
   // A further loss comes on top of the first, or while the cluster heals.
   absl::Status Losses() {
     PassUpTo(2000);
     SP_RETURN_IF_ERROR(AwaitThat(cluster(), "metadata has a leader", [] { return true; }));
-    SP_RETURN_IF_ERROR(CheckLoss(hosts_, DrawLoss(hosts_, random_), true, counts_));
+    SP_RETURN_IF_ERROR(CheckLoss(hosts_, DrawLoss(hosts_, random_), !HasOutdatedReport(), counts_));
     const bool heals_first = random_.OneIn(1, 3);
     if (heals_first) hosts_.Heal();
     heals_first ? PassUpTo(10'000) : hosts_.Pass(kRenewedWithin);
@@ -183,6 +194,7 @@ class LossRun {
       SP_RETURN_IF_ERROR(CheckLoss(hosts_, DrawLoss(hosts_, random_), !heals_first, counts_));
     }
     hosts_.Heal();
+    healed_at_ = cluster().world().now();
     return absl::OkStatus();
   }
 
@@ -191,6 +203,7 @@ class LossRun {
   const size_t spare_ = 3;  // a host without guests, which may be removed
   size_t next_ = 0;         // to join
   std::vector<std::string> templates_;
+  Instant healed_at_;
   LossCounts counts_;
 };
 

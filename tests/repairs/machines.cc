@@ -52,6 +52,9 @@ ClusterOptions Machines::OptionsFor(uint64_t seed, Seams seams, bool verbose) {
     status.set_folder("metadata");
     server::AddFaultTolerance(status);
   };
+  options.seams.node_options = [](node::NodeOptions& node) {
+    node.check_drives_every = Duration::Seconds(5);  // as in the daemon
+  };
   options.seams.join_support = this;
   options.verbose = verbose;
   return options;

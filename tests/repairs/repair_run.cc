@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <map>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -185,19 +186,22 @@ class RepairRun {
       }
     }
     for (auto& [name, guest] : guests_) {
+      std::set<uint32_t> moved;
       if (machines_.cluster().metadata().ready() && !IsMoving(name)) {
         const uint64_t lineage = state().FindVolume(name)->lineage();
         const Table& table = *state().FindTable(state().FindLine(lineage)->table());
         for (uint32_t chunk = 0; chunk < kGuestChunks; ++chunk) {
-          chains_[{name, chunk}] =
+          const uint32_t chain =
               table.id() << 16 |
               placement::Locate(LineageId(lineage), ChunkIndex(chunk), table.chains());
+          // A finished move deletes the former copies, also those on disks that are down.
+          if (std::exchange(chains_[{name, chunk}], chain) >> 16 != table.id()) moved.insert(chunk);
         }
       }
       guest.Track([&, &name = name](uint32_t chunk, Guest::Disks& holders) {
         const uint32_t chain = chains_.at({name, chunk});
         std::erase_if(holders, [&](uint32_t disk) {
-          return open.contains(disk) && !present[chain].contains(disk);
+          return moved.contains(chunk) || (open.contains(disk) && !present[chain].contains(disk));
         });
         holders.insert(serving[chain].begin(), serving[chain].end());
       });

@@ -51,13 +51,14 @@ INSTANTIATE_TEST_SUITE_P(Seeds, HistoriesTest, testing::Range(uint64_t{0}, kShar
 TEST(RepairsTest, SeedsThatFoundABugPass) {
   for (const uint64_t seed : {
            1004,
-           1015,  // A disk with large chains stayed full, however many drives were added.
-           1067,  // After `cluster continue`, no finding replaced the lost witness.
-           1122,  // A removal that needed another lost host did not count as blocked.
-           1128,  // The loss of the quorum came after findings whose remedies it blocks.
-           2118,  // A node kept a forgotten drive, and refused a new one with its id.
-           3140,  // `cluster continue` waited for a locked disk, and did not say so.
-           4194,  // A join gave up the last, older copy of a chain without `force`.
+           1015,   // A disk with large chains stayed full, however many drives were added.
+           1067,   // After `cluster continue`, no finding replaced the lost witness.
+           1122,   // A removal that needed another lost host did not count as blocked.
+           1128,   // The loss of the quorum came after findings whose remedies it blocks.
+           2118,   // A node kept a forgotten drive, and refused a new one with its id.
+           3140,   // `cluster continue` waited for a locked disk, and did not say so.
+           4194,   // A join gave up the last, older copy of a chain without `force`.
+           10530,  // A resync whose source was down was blamed on its target.
        }) {
     ExpectRepaired(seed, /*is_aged=*/false);
   }

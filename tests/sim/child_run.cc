@@ -13,6 +13,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "tests/repairs/repair_run.h"
 
 namespace storpool::sim {
 namespace {
@@ -26,11 +27,22 @@ struct Child {
   std::FILE* said = std::tmpfile();  // what it prints as it is stopped
 };
 
+RunReport RunWithRepairs(const RunOptions& options) {
+  RunReport report = Run(options);
+  if (!report.status.ok() || !options.features.Has(Feature::kRepairs)) return report;
+  const RepairResult repairs = RunRepairs(
+      options.seed, {.verbose = options.verbose, .is_aged = options.features.Has(Feature::kAged)});
+  report.counts.work[Feature::kRepairs] = static_cast<uint64_t>(repairs.steps);
+  report.status = repairs.status;
+  if (!repairs.status.ok()) report.details = repairs.notes + "\n";
+  return report;
+}
+
 [[noreturn]] void RunAndTell(const Child& child) {
   const rlimit cpu = {kCpuSecondsMax, kCpuSecondsMax + 1};
   ::setrlimit(RLIMIT_CPU, &cpu);
   if (!child.options.verbose) ::dup2(::fileno(child.said), STDERR_FILENO);
-  const RunReport report = Run(child.options);
+  const RunReport report = RunWithRepairs(child.options);
   std::fwrite(&report.counts, sizeof report.counts, 1, child.result);
   std::fputc(report.status.ok() ? 1 : 0, child.result);
   const std::string error = report.status.ToString() + "\n" + report.details;
