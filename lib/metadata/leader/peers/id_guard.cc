@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "lib/metadata/state/cluster/enrollment.h"
+#include "lib/metadata/state/cluster/hosts.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
@@ -26,6 +28,28 @@ Duplicate DuplicateOf(const PeerState& peer) {
   const std::string host = peer.link->remote_host();
   duplicate.set_origin(host.empty() ? name : absl::StrCat(host, " (", name, ")"));
   return duplicate;
+}
+
+// Whether the id is held by a machine that `peer` has replaced under the same name, and that has
+// started again. Unlike a clone, such a machine has no disk with a chain.
+bool HasReplacedOwner(const Context& context, const PeerState& peer) {
+  const State& state = context.state;
+  const Host* host = FindHost(state.records(), peer.hello.host());
+  const PeerState* owner = context.peers.Find(peer.kind, peer.id);
+  if (state.cluster_level() < kReplacementLevel || host == nullptr || owner == nullptr ||
+      host->enrollment().id() != peer.id) {
+    return false;
+  }
+  const auto is_enrolled = [&address = host->enrollment().address()](const PeerState* one) {
+    const std::string ip = one->link->remote_host();
+    return address.starts_with(ip + ":") || address.starts_with("[" + ip + "]:");
+  };
+  if (!is_enrolled(&peer) || is_enrolled(owner)) return false;
+  const PeerState* node = context.peers.Find(PeerKind::kNode, peer.id);
+  if (node == nullptr || is_enrolled(node)) return true;
+  std::set<uint32_t> disks = DisksOfHost(state.records(), host->name());
+  std::erase_if(disks, [&](uint32_t id) { return state.FindDisk(id)->disk().state() != Disk::UP; });
+  return ChainsOnDisks(state.records(), disks).empty();
 }
 
 }  // namespace
@@ -77,7 +101,7 @@ std::optional<Refused> IdGuard::Claim(const PeerState& peer) {
     return other.first == claimant.first && other.second != slot;
   };
   if (std::ranges::any_of(joining_, is_rival)) return Refuse(peer, taken, /*may_be_final=*/false);
-  if (owner.process != 0 && owner.process != peer.process) {
+  if (owner.process != 0 && owner.process != peer.process && !HasReplacedOwner(context_, peer)) {
     if (context_.peers.Find(peer.kind, peer.id) != nullptr &&
         now - owner.facts.last_heard < grace) {
       return Refuse(peer, taken + "; stop that one, or give this one another --id",

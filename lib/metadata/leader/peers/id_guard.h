@@ -3,7 +3,8 @@
 //
 // Invariants: a restart in the same host slot is admitted at once. Any other process waits until
 // this leader has listened for the owner in vain for the ejection time. A duplicate, which has run
-// beside the owner, is not admitted even then, for as long as it keeps asking.
+// beside the owner, is not admitted even then, for as long as it keeps asking. A replacement
+// takes its id back from the machine that it has replaced.
 #pragma once
 
 #include <cstdint>

@@ -3,6 +3,8 @@
 
 #include "gtest/gtest.h"
 #include "lib/metadata/leader/testing/fake_cluster.h"
+#include "lib/metadata/state/cluster/enrollment.h"
+#include "lib/metadata/state/cluster/hosts.h"
 
 namespace storpool::metadata {
 namespace {
@@ -74,6 +76,36 @@ TEST_P(IdGuardTest, TheOwnerKeepsItsIdWhileItsRegistrationIsInTheLog) {
   original().Start();
   EXPECT_FALSE(Asks(clone()));
   EXPECT_TRUE(IsAdmitted(original()));
+}
+
+struct NodeAt : FakeNode {
+  NodeAt(FakeCluster& cluster, uint32_t id, std::string its_ip, uint32_t disk)
+      : FakeNode(cluster, id), ip(std::move(its_ip)) {
+    host = "h";
+    host_slot = disk;
+    disks = {cluster.node(1).disks.front()};
+    disks[0].set_id(disk);
+    disks[0].set_store(disk);
+  }
+  std::string remote_host() const override { return ip; }
+  std::string ip;
+};
+
+TEST_P(IdGuardTest, AReplacementTakesItsIdBackFromTheLostMachine) {
+  Command raise, enroll;
+  raise.mutable_raise_cluster_level()->set_to(kReplacementLevel);
+  ASSERT_TRUE(cluster.Do(raise).ok());
+  enroll.mutable_enroll_host()->set_name("h");
+  enroll.mutable_enroll_host()->set_address("10.0.0.4:7480");
+  enroll.mutable_enroll_host()->add_disks(0);
+  ASSERT_TRUE(cluster.Do(enroll).ok());
+  const uint32_t id = FindHost(cluster.state().records(), "h")->enrollment().id();
+  NodeAt lost(cluster, id, "10.0.0.2", 901), replacement(cluster, id, "10.0.0.4", 902);
+  ASSERT_TRUE(Restarts(lost));
+  EXPECT_TRUE(Restarts(replacement));
+  EXPECT_FALSE(Asks(lost));
+  lost.Kill(false);
+  replacement.Kill(false);
 }
 
 TEST_P(IdGuardTest, ARestartDoesNotWait) {
