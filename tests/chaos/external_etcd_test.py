@@ -10,6 +10,11 @@ from tests.integration.shared_metadata import SharedMetadata
 class SpreadEtcd(SharedMetadata):
     hosts = ()
 
+    def __init__(self, *args, **kwargs):
+        super().__init__(*args, **kwargs)
+        own = f"{network.NETWORK}{network.OWN_NUMBER}"
+        self.addresses = [one.replace("127.0.0.1", own) for one in self.addresses]
+
     def _etcd_addresses(self):
         return [[f"{host.address}:{port}" for host in self.hosts] for port in (2380, 2379)]
 
