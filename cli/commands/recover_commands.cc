@@ -66,7 +66,9 @@ std::string RecoverySummary(const RecoverAnswer& answer, bool done) {
   if (done)
     return text + "'storpoolctl volume status --watch' waits until all mirrors are rebuilt.\n";
   for (const std::string& obstacle : answer.obstacles()) text += "Blocked: " + obstacle + "\n";
-  return text + "Nothing was changed. To proceed: storpoolctl recover force yes\n";
+  return absl::StrCat(text, "Nothing was changed. To proceed",
+                      answer.obstacles().empty() ? "" : " once nothing blocks it",
+                      ": storpoolctl recover force yes\n");
 }
 
 absl::StatusOr<Output> RecoverDownChains(Session& session, const Arguments& arguments) {

@@ -36,9 +36,13 @@ absl::Status CheckPhaseIsComplete(SecurityStatusAnswer status, bool force) {
   if (pending.empty()) return absl::OkStatus();
   status.mutable_pending()->Assign(pending.begin(), pending.end());
   const absl::Status refusal = metadata::BusyForNow(health::DescribeRotation(status));
-  if (std::ranges::any_of(pending, &SecurityStatusAnswer::Pending::up)) return refusal;
-  return remedy::Advise(
-      refusal, remedy::Option("to go on without those that are down, {}", {"force", "yes"}));
+  if (std::ranges::none_of(pending, &SecurityStatusAnswer::Pending::up)) {
+    return remedy::Advise(
+        refusal, remedy::Option("to go on without those that are down, {}", {"force", "yes"}));
+  }
+  if (status.rotation().phase() != SecretRotation::ADD) return refusal;
+  return remedy::Advise(refusal, "for the hosts that still need 'secret apply', see '{command}'",
+                        {"storpoolctl explain"});
 }
 
 }  // namespace

@@ -11,6 +11,7 @@
 #include "lib/health/volume_health.h"
 #include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/chains/placing.h"
+#include "lib/metadata/state/chains/recovery.h"
 #include "lib/metadata/state/cluster/hosts.h"
 #include "lib/metadata/state/volumes/move_source.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
@@ -139,7 +140,15 @@ void AddFill(const metadata::Leader& leader, const metadata::FillRecord& fill, c
                  {{"storpoolctl volume $0 cancelMove", metadata::NameOf(volume)}});
   } else if (const std::string error = leader.fills().ErrorOf(fill.lineage()); !error.empty()) {
     FindingDraft draft = waits(error);
-    AddDiscardRemedy(state, volume, draft.Remedy("fix the cause; the copy is retried every 5 s"));
+    if (metadata::HasLostRanges(state, volume, metadata::ChainsWithLostRanges(state))) {
+      draft.Because("lost ranges cannot be copied")
+          .Remedy(
+              "restore it from a backup into a new volume, or copy what is readable into one; then "
+              "delete it");
+    } else {
+      draft.Remedy("fix the cause; the copy is retried every 5 s");
+    }
+    AddDiscardRemedy(state, volume, draft);
   } else {
     findings
         .Add(Finding::NOTE, "clone-fills", subject,

@@ -71,7 +71,8 @@ def name_of(finding: Finding) -> str:
 
 def is_open(finding: Finding) -> bool:
     """The owner of a volume with lost ranges replaces it; the reads show if that was needless."""
-    if finding["kind"] in {*OF_THE_TEST_MACHINE, "ranges-lost"}:
+    if (finding["kind"] in {*OF_THE_TEST_MACHINE, "ranges-lost"}
+            or finding["cause"].startswith("lost ranges")):
         return False
     return (finding["severity"] != "note" or finding["kind"] == "host-removal"
             or any(map(is_wait, finding["remedies"][:1])))
@@ -293,8 +294,8 @@ class Repairer:
     def _fill_in(self, line: str, step: Step, machine: Machine, remedy: Remedy | None) -> str:
         def cluster_file() -> str:
             is_new = remedy is not None and re.search("new(est)? cluster file", remedy["text"])
-            return machine.give("cluster", self.new_cluster_file if is_new
-                                else self.terminal().path(CLUSTER_FILE).read_bytes())
+            return machine.give("cluster", (is_new and self.new_cluster_file)
+                                or self.terminal().path(CLUSTER_FILE).read_bytes())
 
         values: dict[str, Callable[[], str]] = {
             "PATH": lambda: machine.plug(self.room.new_drive(self.drive_bytes)),

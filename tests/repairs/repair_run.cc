@@ -348,7 +348,8 @@ class RepairRun {
     Break();
     // Whether that was needless shows in the reads.
     SP_RETURN_IF_ERROR(operator_.Repair([this](const Finding& finding) {
-      return finding.kind() == "ranges-lost" && has_lost_drives_;
+      return has_lost_drives_ &&
+             (finding.kind() == "ranges-lost" || finding.cause().starts_with("lost ranges"));
     }));
     SP_ASSIGN_OR_RETURN(const StatusAnswer status, terminal_.admin().Ask(StatusRequest()));
     const Survival& now = status.survival();
