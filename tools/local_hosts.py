@@ -44,7 +44,13 @@ class Adopted:
         self.pid = pid
 
     def poll(self) -> int | None:
-        return None if command_of(self.pid) else 0
+        """It has ended, and closed its files, once no thread but a zombie is left."""
+        try:
+            threads = os.listdir(f"/proc/{self.pid}/task")
+            stat = pathlib.Path(f"/proc/{self.pid}/stat").read_text(encoding="utf-8")
+        except (FileNotFoundError, ProcessLookupError):
+            return 0
+        return 0 if len(threads) == 1 and stat.rpartition(") ")[2].startswith("Z") else None
 
     def send_signal(self, number: int) -> None:
         os.kill(self.pid, number)

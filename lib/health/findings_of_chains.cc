@@ -7,11 +7,13 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/base/size.h"
+#include "lib/health/disk_health.h"
 #include "lib/health/host_remedies.h"
 #include "lib/health/what_if.h"
 #include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/chains/maintenance.h"
 #include "lib/metadata/state/chains/placing.h"
+#include "lib/metadata/state/cluster/enrollment.h"
 
 namespace storpool::health {
 namespace {
@@ -166,11 +168,13 @@ bool LacksPlace(const TableCase& c) {
 bool ExplainByCauses(const TableCase& c, const std::set<uint32_t>& disks, FindingDraft draft) {
   const std::vector<const Finding*> causes = CausesOf(c, disks);
   std::vector<std::string> texts;
+  std::set<std::string> offered;
   int64_t since = 0;
   for (const Finding* cause : causes) {
     texts.push_back(absl::StrCat(cause->subject(), " (", cause->kind(), ")"));
     since = std::max(since, cause->since_seconds());
-    draft.Remedy(cause->remedies(0));
+    const Finding::Remedy& first = cause->remedies(0);
+    if (offered.insert(remedy::Format(first, "")).second) draft.Remedy(first);
   }
   draft.Since(since).Because("it follows from " + absl::StrJoin(texts, ", "));
   return !causes.empty();
@@ -215,8 +219,15 @@ void AddChainsDown(const TableCase& c, Findings& findings) {
                    Before(AreDown(c.affected), WhatIsDown("of " + c.subject(), c.health)));
   draft.Until("a disk that served them last is back, or they are recovered; their I/O waits");
   if (!ExplainByCauses(c, c.health.waited_for, draft)) {
+    const metadata::State& state = c.leader.state();
+    const bool keeps_id = state.cluster_level() >= metadata::kReplacementLevel &&
+                          std::ranges::all_of(state.nodes(), [&state](const auto& node) {
+                            return TakesBlankDrives(node.second.id(), state);
+                          });
     draft.Because("the disks that served them last were forgotten or replaced")
-        .Remedy("if one of those drives still works, start a node with it: nothing is lost then");
+        .Remedy("if one of those drives still works, add it on any host: nothing is lost then",
+                {keeps_id ? remedy::Step("storpoolctl disk add OLD_DRIVE")
+                          : "storpoolctl disk add OLD_DRIVE server NODE"});
   }
   draft
       .Remedy("if the disks are dead, see what continuing from the surviving copies would lose",

@@ -252,6 +252,14 @@ Findings OfClients(const HostsView& view, const Hosts& hosts, StatusAnswer& answ
         .Until("the client is back, or has no volumes attached")
         .Remedy("restart it; if that fails, see {}",
                 {{Do::RESTART, {remedy::kClient}}, {Do::READ_LOG, {remedy::kClient}}}, subject);
+    // It has not met this leader, which may have an address that it never learned.
+    const auto& daemons = view.metadata.daemons();
+    const auto own = std::ranges::find_if(daemons, &MetadataStatusAnswer::Daemon::leads);
+    if (may_run && facts.change == 0 && leader.state().cluster().history().id() != 0 &&
+        own != daemons.end()) {
+      draft.Remedy("if it still looks for the metadata from before the restore",
+                   {{"storpoolctl cluster renumber metadata $0", own->address()}}, subject);
+    }
     if (may_run) {
       draft.Remedy("if it runs, fix its network instead; this command tests it",
                    {Do::REPAIR_NETWORK, "storpoolctl doctor"}, subject);

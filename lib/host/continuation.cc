@@ -13,6 +13,9 @@
 #include "absl/strings/str_join.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/embed/disks/drive_contents.h"
+#include "lib/env/nvme/any_disk.h"
+#include "lib/env/posix/background_call.h"
 #include "lib/env/posix/durable_file.h"
 #include "lib/env/posix/host.h"
 #include "lib/host/activation.h"
@@ -39,6 +42,13 @@ absl::Status MarkContinuing(const std::string& folder, const std::vector<std::st
   return env::WriteFileDurably(MarkOf(folder), absl::StrJoin(lost, "\n"));
 }
 
+// Only its owner can read a PCI drive, and any drive may hang.
+bool MayHoldDisk(const std::string& path) {
+  if (env::nvme::IsPciDrive(embed::PlaceOf(path).path)) return true;
+  env::BackgroundCall<bool> read([path] { return embed::DiskAt(path).cluster.has_value(); });
+  return read.HasEnded(Duration::Seconds(10)) && read.Take();
+}
+
 class Continuation {
  public:
   Continuation(const HostLayout& layout, const ContinueOptions& options, HostDaemons& daemons)
@@ -49,6 +59,7 @@ class Continuation {
     SP_ASSIGN_OR_RETURN(const auto lock, LockHost(layout_));
     SP_RETURN_IF_ERROR(daemons_.CheckInstalled());
     SP_RETURN_IF_ERROR(Plan());
+    has_drives_ = std::ranges::any_of(config_.disks, MayHoldDisk);
     SP_RETURN_IF_ERROR(PlanSettings());
     SP_RETURN_IF_ERROR(Confirm());
     const absl::Status status = Carry();
@@ -65,9 +76,11 @@ class Continuation {
   absl::Status Plan() {
     known_ = ConnectAsHost(layout_, config_)->addresses();
     if (config_.disks.empty()) {
-      return absl::FailedPreconditionError(
-          "this host has no disks, so it cannot lead; run this command on a surviving host that "
-          "has some");
+      return remedy::Advise(
+          absl::FailedPreconditionError("this host has no disks, so it cannot lead; run this "
+                                        "command on a surviving host that has some"),
+          "if all of those were reinstalled, run '{command}' here, and '{command}' on one of them",
+          {"storpoolctl cluster leave force", "storpoolctl cluster rebuild disks PATH"});
     }
     SP_RETURN_IF_ERROR(ReadState());
     const Leader leader = FindLeader();
@@ -228,7 +241,9 @@ class Continuation {
   absl::Status Confirm() {
     if (!options_.dry_run && restores()) SP_RETURN_IF_ERROR(CheckDaemonsAreStopped(layout_));
     if (is_confirmed_) return absl::OkStatus();
-    const std::string risk = DescribeRisk(survivors_);
+    const std::string risk =
+        DescribeRisk(survivors_) +
+        (has_drives_ ? "" : "No drive of this host can be read, so its disks count as lost too.\n");
     if (options_.dry_run || options_.force || options_.confirm || !options_.without.empty()) {
       options_.on_note(risk);
       if (options_.dry_run || options_.force || !options_.confirm) return absl::OkStatus();
@@ -258,7 +273,9 @@ class Continuation {
 
   absl::Status Carry() {
     // Other survivors know this host's address only if it has run metadata.
-    const auto followers = has_log() && !is_restored_ ? survivors_.with_log : survivors_.others;
+    const bool is_known = has_log() && !is_restored_;
+    std::vector<std::string> followers = is_known ? survivors_.with_log : survivors_.others;
+    if (!is_known) followers.append_range(survivors_.clients);
     if (restores() && UsesSystemd(layout_))
       SP_RETURN_IF_ERROR(Step("Stop the daemons", StopSystemdDaemons));
     if (restores()) {
@@ -274,8 +291,13 @@ class Continuation {
     SP_RETURN_IF_ERROR(Step("Start the daemons", [&] {
       if (!restores()) SP_RETURN_IF_ERROR(MarkContinuing(folder(), survivors_.lost));
       if (!changes_.empty()) SP_RETURN_IF_ERROR(WriteHostSettings(layout_, changes_));
-      SP_RETURN_IF_ERROR(daemons_.Start(config_));
-      return Activation(admin, config_, daemons_).AwaitDaemons();
+      HostConfig running = config_;
+      if (!has_drives_) {  // A node without a drive does not start, as on a witness.
+        running.disks.clear();
+        running.witness = true;
+      }
+      SP_RETURN_IF_ERROR(daemons_.Start(running));
+      return Activation(admin, running, daemons_).AwaitDaemons();
     }));
     if ((restores() || copy_.records.cluster.restoring()) && !followers.empty()) {
       options_.on_note(
@@ -302,8 +324,10 @@ class Continuation {
       }
       return daemons_.Check();
     };
-    SP_ASSIGN_OR_RETURN(result_.resumed, ResumeWithout(admin, {survivors_.lost, accepts_loss,
-                                                               options_.on_step, on_wait}));
+    std::vector<std::string> lost = survivors_.lost;
+    if (!has_drives_) lost.push_back(config_.name);
+    SP_ASSIGN_OR_RETURN(result_.resumed,
+                        ResumeWithout(admin, {lost, accepts_loss, options_.on_step, on_wait}));
     std::error_code ignored;  // A mark that stays only lets a later call find nothing to do.
     if (result_.resumed.still_down.ok()) std::filesystem::remove(MarkOf(folder()), ignored);
     return absl::OkStatus();
@@ -323,6 +347,7 @@ class Continuation {
   bool is_restored_ = false;      // by an earlier call
   bool is_staged_ = false;        // but not yet in its place
   bool is_confirmed_ = false;
+  bool has_drives_ = true;  // that can be read
   Survivors survivors_;
   server::Settings changes_;
 };

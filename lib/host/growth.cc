@@ -12,6 +12,7 @@
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/reasons.h"
+#include "lib/embed/disks/offline_disks.h"
 #include "lib/env/posix/disk_file.h"
 #include "lib/host/activation.h"
 #include "lib/host/intake.h"
@@ -33,6 +34,12 @@ absl::Status WithDirectory(const HostLayout& layout, const absl::Status& refusal
   return remedy::RenderForHosts(refusal, [&runner](remedy::Remedy& one) {
     if (one.machine().empty()) one = remedy::RenderedFor(runner, one);
   });
+}
+
+bool WasNeverOpened(const std::string& path, const std::string& keys) {
+  embed::OfflineDisks disks(keys);
+  const absl::StatusOr<offline::OfflineDisk*> disk = disks.Open(path);
+  return disk.ok() && (*disk)->superblock().incarnation == 0;
 }
 
 class DriveChange {
@@ -262,10 +269,8 @@ bool CanReplaceHere(const HostLayout& layout, uint32_t disk, const std::string& 
   const DiskInfo* old = FindDisk(*list, disk);
   if (old != nullptr && old->disk().node() != config->id) return false;
   const embed::Occupant there = embed::DiskAt(path);
-  if (there.cluster != config->cluster.uuid) return true;
-  if (const DiskInfo* known = FindDisk(*list, there.disk)) {
-    return known->disk().store() == there.id && known->disk().state() == Disk::UP;
-  }
+  if (there.cluster != config->cluster.uuid || !WasNeverOpened(path, config->disk_key)) return true;
+  if (FindDisk(*list, there.disk) != nullptr) return false;
   HostListRequest request;
   request.set_name(config->name);
   const HostListAnswer hosts = admin->Ask(request).value_or(HostListAnswer());

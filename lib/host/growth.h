@@ -38,8 +38,7 @@ struct DriveResult {
 // Returns when the new disk serves, and the old one is forgotten.
 absl::StatusOr<DriveResult> TakeHostDrive(const HostLayout& layout, const DriveOptions& options);
 
-// False if the disk is another host's, or the drive has a disk of the cluster that is not
-// TakeHostDrive's to continue with, such as one made by `disk init`.
+// False if the disk is another host's, or the drive has a new disk that was made by `disk init`.
 bool CanReplaceHere(const HostLayout& layout, uint32_t disk, const std::string& path);
 
 // Refuses setup with a drive that the host does not have, and names the command that adds it.

@@ -15,6 +15,7 @@
 #include "lib/env/posix/disk_file.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/host/disk_keys.h"
+#include "lib/host/drive_owners.h"
 #include "lib/remedy/refusal.h"
 
 namespace storpool::host {
@@ -64,6 +65,7 @@ absl::Status Intake::Plan(const HostConfig& config, const DiskListAnswer& list, 
   plan_ = HostPlan();
   plan_.config = config;
   is_held_ = is_held;
+  given_up_ = old != nullptr && old->disk().state() != Disk::UP ? old->disk().id() : 0;
   SP_RETURN_IF_ERROR(Inspect(list, old));
   SP_RETURN_IF_ERROR(Enroll(/*dry_run=*/true));
   SP_ASSIGN_OR_RETURN(const SecurityStatusAnswer security, admin_.Ask(SecurityStatusRequest()));
@@ -111,6 +113,10 @@ absl::Status Intake::Enroll(bool dry_run) {
   request.add_disks(disk().id);
   request.set_dry_run(dry_run);
   SP_ASSIGN_OR_RETURN(const HostEnrollAnswer answer, admin_.Ask(request));
+  if (dry_run) {
+    SP_RETURN_IF_ERROR(
+        CheckMayFormat(admin_, plan_, answer.enrollment(), options_.erase, given_up_));
+  }
   return TakeEnrollment(answer.enrollment(), options_.erase, plan_);
 }
 

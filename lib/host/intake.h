@@ -57,6 +57,7 @@ class Intake {
   const DriveOptions& options_;
   HostPlan plan_;
   std::string journal_;
+  uint32_t given_up_ = 0;  // the old disk, if it is out
   bool is_held_ = false;
   bool is_known_ = false;  // to the cluster, as another disk than the old one
   bool needs_key_ = false;

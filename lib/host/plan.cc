@@ -18,6 +18,7 @@
 #include "lib/env/tls/identity.h"
 #include "lib/host/disk_keys.h"
 #include "lib/host/drive_copy.h"
+#include "lib/host/drive_owners.h"
 #include "lib/host/growth.h"
 #include "lib/host/issuer.h"
 #include "lib/host/leave.h"
@@ -413,7 +414,7 @@ class Planner {
     }
     if (oldest) SP_RETURN_IF_ERROR(env::CheckEtcdCanJoin(*oldest));
     SP_ASSIGN_OR_RETURN(const HostListAnswer hosts, admin->Ask(HostListRequest()));
-    SP_RETURN_IF_ERROR(PlanReturn(*admin, hosts, *metadata, options_, plan_));
+    SP_RETURN_IF_ERROR(PlanReturn(layout_, *admin, hosts, *metadata, options_, plan_));
     if (plan_.keeps_place) return CheckReachesCluster(*admin, needs_etcd);
     SP_RETURN_IF_ERROR(CheckForceHasUse());
     SP_ASSIGN_OR_RETURN(const HostInfo lost,
@@ -444,6 +445,7 @@ class Planner {
       if (std::ranges::count(answer->enrollment().disks(), disk) == 0)
         plan_.lost_disks.push_back(disk);
     }
+    SP_RETURN_IF_ERROR(CheckMayFormat(*admin, plan_, answer->enrollment(), options_.erase));
     return TakeEnrollment(answer->enrollment(), options_.erase, plan_);
   }
 

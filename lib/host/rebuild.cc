@@ -17,6 +17,7 @@
 #include "lib/host/drive_copy.h"
 #include "lib/host/resumption.h"
 #include "lib/metadata/state/cluster/hosts.h"
+#include "lib/metadata/state/cluster/sites.h"
 #include "lib/model/cluster_level.h"
 #include "lib/remedy/refusal.h"
 #include "lib/server/membership/port_probe.h"
@@ -108,14 +109,53 @@ absl::Status CheckClusterIsGone(const metadata::Records& records, const HostPlan
     }
   }
   const std::vector<std::string> silent = server::FindUnreachable(addresses);
-  for (const std::string& address : addresses) {
-    if (std::ranges::count(silent, address) > 0) continue;
+  std::erase_if(addresses, [&](const auto& one) { return std::ranges::contains(silent, one); });
+  if (addresses.empty()) return absl::OkStatus();
+  const auto other = std::ranges::find_if(addresses, [&](const std::string& address) {
+    return !metadata::IsWitness(records, hosts[address]);
+  });
+  const std::string& address = other == addresses.end() ? addresses.front() : *other;
+  const absl::Status refusal = absl::FailedPreconditionError(
+      absl::StrCat("host ", hosts[address], " of this cluster answers at ", address));
+  if (other == addresses.end()) {
     return remedy::Advise(
-        absl::FailedPreconditionError(
-            absl::StrCat("host ", hosts[address], " of this cluster answers at ", address)),
-        "run '{command}' there, and join this host with its drives; if metadata has lost its "
-        "quorum, first run 'storpoolctl cluster continue' there",
-        {"storpoolctl cluster token"});
+        refusal,
+        "it is the witness, which has no data; if no host with disks runs, take it out with "
+        "'{command}' there, and {}",
+        {"storpoolctl cluster leave force", remedy::Do::REPEAT});
+  }
+  return remedy::Advise(
+      refusal,
+      "run '{command}' there, and join this host with its drives; if metadata has lost its "
+      "quorum, first run 'storpoolctl cluster continue' there",
+      {"storpoolctl cluster token"});
+}
+
+// A restored state gains a few generations by itself, so a copy that is not later may be newer too.
+HostListAnswer NewerHosts(const HostListAnswer& restored, const std::string& keys,
+                          const HostPlan& plan) {
+  std::vector<std::string> paths;
+  for (const HostDisk& disk : plan.disks) {
+    if (disk.id != 0) paths.push_back(disk.path);
+  }
+  DriveCopy copy;
+  const bool is_later = ReadDriveCopy(paths, keys, plan.config.cluster, copy).ok() &&
+                        copy.records.cluster.generation() > restored.generation();
+  return is_later ? HostsOfRecords(copy.records) : restored;
+}
+
+absl::Status CheckAllAreKnown(const HostListAnswer& hosts, const HostPlan& plan) {
+  for (const HostDisk& disk : plan.disks) {
+    const auto has_it = [&disk](const HostInfo& info) {
+      return std::ranges::contains(info.disks(), disk.id);
+    };
+    if (disk.id == 0 || std::ranges::any_of(hosts.hosts(), has_it)) continue;
+    return remedy::Advise(
+        absl::FailedPreconditionError(absl::StrCat("disk ", disk.path, " was disk ", disk.id,
+                                                   ", which the restored metadata does not know")),
+        "if it was replaced or removed, leave it out; if this host was up for longer than the one "
+        "where the rebuild began, run '{command}' there, and begin again here with '{command}'",
+        {"storpoolctl cluster leave force", "storpoolctl cluster rebuild disks PATH"});
   }
   return absl::OkStatus();
 }
@@ -179,18 +219,26 @@ absl::Status PlanRebuild(const HostSetupOptions& options, HostPlan& plan) {
   return CheckClusterIsGone(records, plan);
 }
 
-absl::Status PlanReturn(rpc::AdminClient& admin, const HostListAnswer& hosts,
-                        const MetadataStatusAnswer& metadata, const HostSetupOptions& options,
-                        HostPlan& plan) {
+absl::Status PlanReturn(const HostLayout& layout, rpc::AdminClient& admin,
+                        const HostListAnswer& hosts, const MetadataStatusAnswer& metadata,
+                        const HostSetupOptions& options, HostPlan& plan) {
   SP_ASSIGN_OR_RETURN(const bool awaits_nodes, AwaitsNodes(admin));
-  const absl::StatusOr<bool> returns = awaits_nodes ? TakeFormerPlace(hosts, options, plan) : false;
+  if (!awaits_nodes) return absl::OkStatus();
+  const HostListAnswer newer = NewerHosts(hosts, KeysForDrives(layout, options), plan);
+  SP_RETURN_IF_ERROR(CheckAllAreKnown(newer, plan));
+  const absl::StatusOr<bool> returns = TakeFormerPlace(newer, options, plan);
   if (!returns.value_or(false)) return returns.status();
   for (const MetadataStatusAnswer::Daemon& daemon : metadata.daemons()) {
     if (daemon.address() == plan.config.address) plan.lost_daemon = daemon.name();
   }
   // Its node may run elsewhere, from copies of these drives.
   SP_ASSIGN_OR_RETURN(const std::vector<std::string> absent, FindAbsentHosts(admin, ""));
-  if (std::ranges::count(absent, plan.config.name) > 0) return absl::OkStatus();
+  const auto has_node = [&plan](const HostInfo& info) {
+    return info.host().name() == plan.config.name && !info.nodes().empty();
+  };
+  if (std::ranges::contains(absent, plan.config.name) ||
+      std::ranges::none_of(hosts.hosts(), has_node))
+    return absl::OkStatus();
   return absl::FailedPreconditionError("these are the drives of host " + plan.config.name +
                                        ", whose node still runs; switch that host off");
 }

@@ -23,9 +23,10 @@ absl::Status ReadFormerCluster(const HostLayout& layout, const HostSetupOptions&
 absl::Status PlanRebuild(const HostSetupOptions& options, HostPlan& plan);
 
 // For a join: sets `plan.keeps_place` if restored metadata waits for the node of these drives.
-absl::Status PlanReturn(rpc::AdminClient& admin, const HostListAnswer& hosts,
-                        const MetadataStatusAnswer& metadata, const HostSetupOptions& options,
-                        HostPlan& plan);
+// Their own copy of metadata decides that, if it is newer than the one that was restored.
+absl::Status PlanReturn(const HostLayout& layout, rpc::AdminClient& admin,
+                        const HostListAnswer& hosts, const MetadataStatusAnswer& metadata,
+                        const HostSetupOptions& options, HostPlan& plan);
 // For a new cluster that is refused because its drives hold another.
 absl::Status WithRebuildAdvice(const absl::Status& refusal, const HostPlan& plan);
 

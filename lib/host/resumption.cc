@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <map>
 #include <optional>
 #include <set>
 
@@ -21,7 +22,7 @@ constexpr std::chrono::milliseconds kResumptionPoll{500};
 constexpr std::chrono::minutes kResumptionWaitMax{15};
 // Chains may count as down until their mirrors have reported.
 constexpr std::chrono::seconds kDownForGood{3};
-constexpr std::chrono::seconds kKeyWait{40};  // A node tries its key again every 30 s.
+constexpr std::chrono::seconds kNodeWait{40};  // A node tries its key again every 30 s.
 constexpr size_t kNamesMax = 20;
 
 std::string DescribeLoss(const RecoverAnswer& answer) {
@@ -85,7 +86,7 @@ class Resumption {
   absl::Status CheckNoneStaysLocked() const {
     for (const Finding& finding : status_.findings()) {
       if (finding.kind() != "disk-locked" || IsLost(finding.host()) ||
-          admin_.Now() - began_ < kKeyWait)
+          admin_.Now() - began_ < kNodeWait)
         continue;
       remedy::Remedies remedies = finding.remedies();
       std::string text = "metadata waits for a disk that may have newer state: " + finding.text();
@@ -98,6 +99,26 @@ class Resumption {
     return absl::OkStatus();
   }
 
+  // Its client has found the restored metadata, so its node would have by now.
+  absl::Status CheckNodeStarts(const HostInfo& host) {
+    SP_ASSIGN_OR_RETURN(const ServiceListAnswer list, admin_.Ask(ServiceListRequest()));
+    for (const Service& node : list.services()) {
+      if (node.kind() != "server" || node.host() != host.host().name()) continue;
+      if (node.up() || host.status() == HostInfo::DOWN) absent_since_.erase(node.id());
+      const auto since = absent_since_.try_emplace(node.id(), admin_.Now()).first->second;
+      if (admin_.Now() - since < kNodeWait) continue;
+      const absl::Status refusal =
+          remedy::Advise(absl::FailedPreconditionError(absl::StrCat(
+                             "metadata waits for node ", node.id(),
+                             ", which does not run, although its host ", node.host(), " does")),
+                         remedy::AtNode(node.id(), remedy::Do::START, "start it"));
+      return remedy::Advise(
+          refusal, "if its drives are dead, '{command}' does without the writes that only they had",
+          {{"storpoolctl service node $0 forget", node.id()}});
+    }
+    return absl::OkStatus();
+  }
+
   Awaited EndRestore() {
     SP_RETURN_IF_ERROR(Look());
     if (!IsRestoring(status_)) return "";
@@ -105,8 +126,9 @@ class Resumption {
     std::vector<std::string> absent;
     for (const HostInfo& info : hosts_.hosts()) {
       if (!IsLost(info.host().name())) {
-        if (!info.nodes().empty() && info.status() != HostInfo::UP)
-          absent.push_back(info.host().name());
+        if (info.nodes().empty() || info.status() == HostInfo::UP) continue;
+        SP_RETURN_IF_ERROR(CheckNodeStarts(info));
+        absent.push_back(info.host().name());
         continue;
       }
       for (const uint32_t node : info.nodes()) {
@@ -207,7 +229,8 @@ class Resumption {
     SP_ASSIGN_OR_RETURN(const AttachListAnswer attached, admin_.Ask(AttachListRequest()));
     std::set<uint32_t> clients;
     for (const HostInfo& info : hosts_.hosts()) {
-      if (IsLost(info.host().name())) clients.insert(info.clients().begin(), info.clients().end());
+      if (IsLost(info.host().name()) && info.status() == HostInfo::DOWN)
+        clients.insert(info.clients().begin(), info.clients().end());
     }
     const auto is_stranded = [&](const auto& one) { return clients.contains(one.client()); };
     if (std::ranges::any_of(attached.attachments(), is_stranded)) {
@@ -248,6 +271,7 @@ class Resumption {
   HostListAnswer hosts_;
   DiskListAnswer disks_;
   std::set<uint32_t> forgotten_;  // nodes
+  std::map<uint32_t, rpc::Deadline> absent_since_;  // by node
   std::optional<rpc::Deadline> down_since_;
   Resumed result_;
 };

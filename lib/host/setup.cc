@@ -187,8 +187,10 @@ class Setup {
   absl::Status Enroll() {
     SP_RETURN_IF_ERROR(WriteClusterFile());
     if (plan_.moves || plan_.keeps_place) {
-      SP_RETURN_IF_ERROR(
-          Activation(layout_, plan_.config, daemons_).SetAddress(plan_.config.address));
+      const absl::Status set =
+          Activation(layout_, plan_.config, daemons_).SetAddress(plan_.config.address);
+      // Restored metadata may learn of this host only from its drives.
+      if (!plan_.keeps_place || !absl::IsNotFound(set)) SP_RETURN_IF_ERROR(set);
     }
     if (plan_.keeps_place) return absl::OkStatus();
     const auto answer = ConnectAsHost(layout_, plan_.config)->Ask(plan_.enroll);

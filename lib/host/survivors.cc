@@ -84,6 +84,10 @@ absl::StatusOr<Survivors> FindSurvivors(const metadata::Records& r, const std::s
     if (!is_lost && (answering.contains(at.metadata) || !answers))
       survivors.with_log.push_back(name);
   }
+  for (const auto& [key, host] : r.hosts.all()) {
+    if (host.state() != Host::REMOVED && host.name() != self && !hosts.contains(host.name()))
+      survivors.clients.push_back(host.name());
+  }
   AddVolumesAtRisk(r, survivors);
   return survivors;
 }

@@ -15,6 +15,7 @@ struct Survivors {
   std::vector<std::string> lost;
   std::vector<std::string> others;    // the remaining hosts with a node, and the witness
   std::vector<std::string> with_log;  // of those, the ones whose metadata daemon answers or may
+  std::vector<std::string> clients;   // hosts that listen nowhere, so they may be lost or not
   std::vector<std::string> exposed;   // volumes with a copy on a lost host
   std::vector<std::string> stranded;  // of those, with data that is current only there
 };

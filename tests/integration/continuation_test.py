@@ -89,6 +89,37 @@ class ContinuationTest(unittest.TestCase):
         self.ctl(two, "attach", "volume", "v", "client", "2")
         self.io(two, "read -q -P 7 0 4M", "write -q -P 9 0 4M")
 
+    def test_a_host_whose_drive_is_dead_continues(self):
+        one, two, witness = map(self.host, (1, 2, 3))
+        token = one.start("create", *self.drive("a"), *one.words)["token"]
+        two.start("join", token, *self.drive("b"), *two.words)
+        witness.start("join", token, "witness", *witness.words)
+        self.wait_healthy(one)
+        for host in one, two, witness:
+            host.kill()
+        os.unlink(self.folder + "/b")
+        words = ["continue", "directory", two.directory]
+        self.assertIn("No drive of this host can be read",
+                      self.ctl(two, "cluster", *words)["error"]["descr"])
+        self.assertEqual(two.start(*words, "without", "host1", "host3")["lost"], ["host1", "host3"])
+        self.assertNotIn("restoring", [one["kind"] for one in self.ctl(two, "explain")["data"]])
+
+    def test_a_host_without_disks_is_told_where_metadata_has_gone(self):
+        one, two, hypervisor = map(self.host, (1, 2, 3))
+        token = one.start("create", *self.drive("a"), *one.words)["token"]
+        two.start("join", token, *self.drive("b"), *two.words)
+        client = hypervisor.start("join", token, *hypervisor.words)["id"]
+        self.ctl(one, "volume", "v", "create", "size", "32M")
+        self.ctl(one, "attach", "volume", "v", "client", str(client))
+        self.wait_healthy(one)
+        time.sleep(2)  # for the copy of metadata on the disks
+        one.kill()
+        two.kill()
+        two.start("continue", "without", "host1", "directory", two.directory)
+        follow = f"cluster renumber metadata {two.ip}:{self.port}"
+        self.assertRegex(two.said(), "Run this on host3:\\s+storpoolctl " + follow)
+        self.assertIn(follow, str(self.ctl(two, "explain")))
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -154,6 +154,10 @@ class DriveChangesTest(SiteTest):
         self.paste(re.search("'(storpoolctl .*)'", refusal)[1], host, new)
         self.assertEqual(self.settings(host), [used, new])
 
+        # A drive that has been a disk is not one that `disk init` has just made.
+        self.ctl(f"disk 103 replace {self.blank('third')}")
+        self.refuses("was disk 103.*'erase'", f"disk 102 replace {new}")
+
     @only_if_long
     def test_a_journal_passes_on(self):
         host, = self.cluster(1)
@@ -162,6 +166,8 @@ class DriveChangesTest(SiteTest):
         self.assertIn("new key", self.ctl(f"disk add {hard} journal {flash} journalSize 128M"))
         new = self.blank("new")
         self.refuses("needs it until it is empty", f"disk 102 replace {new}")
+        self.ctl("disk 102 remove force yes")
+        self.refuses("has the journal of disk 102", f"disk add {flash} erase")
         self.lose(host, hard)
         self.paste(self.command_of("disk-missing", "disk 102", "replace"), host, new)
         self.assertIn(flash, self.ctl("disk 103 info"))

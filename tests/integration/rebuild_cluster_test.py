@@ -106,6 +106,34 @@ class RebuildClusterTest(unittest.TestCase):
             new_two.start(*first, "clusterFile", former)
         new_two.start(*first, "clusterFile", current)
 
+    def test_it_begins_on_a_host_that_missed_a_replacement(self):
+        one, two, witness = map(self.host, (1, 2, 3))
+        drives = {name: f"{self.folder}/{name}" for name in "abc"}
+        token = one.start("create", "disks", drives["a"], "size", "256M", *one.words)["token"]
+        two.start("join", token, "disks", drives["b"], "size", "256M", *two.words)
+        witness.start("join", token, "witness", *witness.words)
+        self.ctl(two, "volume", "v", "create", "size", "32M")
+        self.ctl(two, "attach", "volume", "v", "client", "2")
+        self.wait_healthy(two)
+        time.sleep(2)  # for the copy of metadata on the disks
+        self.switch_off(one)
+        self.io(two, "write -q -P 7 0 4M")
+        self.assertTrue(self.ctl(two, "-B", "disk", "add", drives["c"], "size", "256M",
+                                 "directory", two.directory))
+        time.sleep(2)
+        self.switch_off(two)
+        for host in one, two:
+            shutil.rmtree(host.directory)
+
+        rebuild = ["rebuild", "disks", drives["a"], *one.words[2:]]
+        with self.assertRaisesRegex(CommandFailed, "it is the witness.*cluster leave force"):
+            one.start(*rebuild)
+        self.switch_off(witness)
+        two.start("join", one.start(*rebuild)["token"], "disks", drives["b"], drives["c"],
+                  *two.words)
+        self.assertTrue(self.ctl(two, "-B", "attach", "volume", "v", "client", "2"))
+        self.io(two, "read -q -P 7 0 4M")
+
 
 if __name__ == "__main__":
     unittest.main()

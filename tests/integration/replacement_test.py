@@ -103,6 +103,27 @@ class ReplacementTest(unittest.TestCase):
         self.first.kill()
         self.io(four, "read -q -P 7 0 4M")
 
+    def test_a_drive_with_the_last_copy_is_never_formatted(self):
+        two, spare = self.host(2), self.host(4)
+        self.first.start("create", *self.drive("a"), *self.first.words)
+        self.join(two, *self.drive("b"))
+        self.ctl("placementGroup", "one", "create", "addDisk", "201")
+        self.ctl("template", "one", "create", "replication", "1", "placeAll", "one")
+        self.ctl("volume", "v", "create", "size", "32M", "template", "one")
+        self.ctl("attach", "volume", "v", "client", "1")
+        self.io(self.first, "write -q -P 7 0 4M")
+        self.lose(two)
+        with self.assertRaisesRegex(CommandFailed, "is disk 201 of host host2.*'replace host2'"):
+            self.join(spare, *self.drive("b"), "erase")
+
+        # It is given up, and another drive is added, before it turns out to work.
+        self.join(spare, "replace", "host2", "force", *self.drive("c"))
+        self.ctl("disk", "add", *self.drive("d")[1:], "directory", spare.directory)
+        self.assertEqual(list(self.ctl("disk", "list")), ["101", "202", "203"])
+        self.assertIn("storpoolctl disk add OLD_DRIVE", str(self.ctl("explain")))
+        self.ctl("disk", "add", f"{self.folder}/b", "directory", self.first.directory)
+        self.io(self.first, "read -q -P 7 0 4M")
+
 
 if __name__ == "__main__":
     unittest.main()

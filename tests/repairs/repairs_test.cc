@@ -59,6 +59,8 @@ TEST(RepairsTest, SeedsThatFoundABugPass) {
            3140,   // `cluster continue` waited for a locked disk, and did not say so.
            4194,   // A join gave up the last, older copy of a chain without `force`.
            10530,  // A resync whose source was down was blamed on its target.
+           30004,  // `cluster continue` waited in silence for a node that had no drive left.
+           30030,  // A move of lost ranges was said to be retried.
        }) {
     ExpectRepaired(seed, /*is_aged=*/false);
   }

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
+#include "lib/metadata/state/chains/recovery.h"
 #include "lib/metadata/state/cluster/hosts.h"
 #include "lib/metadata/state/cluster/sites.h"
 #include "lib/metadata/state/commands.h"
@@ -126,6 +127,19 @@ absl::Status CheckRole(const Records& r, const Host& host, const std::string& fo
   return request.witness() ? CheckNoOtherWitness(r, former_name) : absl::OkStatus();
 }
 
+// Forgotten disks that served a chain last. Until that is recovered, their drives may come back.
+std::set<uint32_t> AwaitedForgottenDisks(const Records& r) {
+  std::set<uint32_t> disks;
+  if (r.cluster.level() < kReplacementLevel) return disks;
+  for (const auto& [id, chain] : r.chains.all()) {
+    for (const ChainMember& member : LastOpened(chain).members()) {
+      if (member.role() == CHAIN_ROLE_SERVING && r.disks.Find(member.disk()) == nullptr)
+        disks.insert(member.disk());
+    }
+  }
+  return disks;
+}
+
 absl::Status ChooseDiskIds(const Records& r, const HostEnrollRequest& request,
                            Host::Enrollment& enrollment) {
   std::set<uint32_t> own(enrollment.disks().begin(), enrollment.disks().end());
@@ -139,6 +153,10 @@ absl::Status ChooseDiskIds(const Records& r, const HostEnrollRequest& request,
   for (const auto& [key, host] : r.hosts.all()) {
     if (host.name() == request.name()) continue;
     taken.insert(host.enrollment().disks().begin(), host.enrollment().disks().end());
+  }
+  for (const uint32_t id : AwaitedForgottenDisks(r)) {
+    taken.insert(id);
+    own.insert(id);
   }
   enrollment.clear_disks();
   for (uint32_t id : request.disks()) {
@@ -155,7 +173,10 @@ absl::Status ChooseDiskIds(const Records& r, const HostEnrollRequest& request,
 void TakePlaceOf(Records& r, const Host& lost, const Host& host, Outcome& out) {
   for (const uint32_t disk : DisksOfHost(r, lost.name())) {
     const bool is_kept = std::ranges::count(host.enrollment().disks(), disk) > 0;
-    if (is_kept && lost.state() != Host::REMOVING) continue;
+    // An earlier attempt may have left this drive out.
+    const bool was_left_out = !std::ranges::contains(lost.enrollment().disks(), disk) &&
+                              r.disks.Find(disk)->disk().soft_eject() == Disk::SOFT_EJECT_ON;
+    if (is_kept && lost.state() != Host::REMOVING && !was_left_out) continue;
     UpdateDisk update;
     update.set_disk(disk);
     update.set_soft_eject(is_kept ? Disk::SOFT_EJECT_OFF : Disk::SOFT_EJECT_ON);
