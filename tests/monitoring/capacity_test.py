@@ -136,9 +136,9 @@ class CapacityTest(unittest.TestCase):
             cluster.wait_healthy()
             cluster.ctl("placementGroup default rmDisk 201")
             cluster.ctl("relocator", "status", "--watch")
-            # Free space excludes the few blocks that the disk has stored or reserved.
-            self.assertAlmostEqual(available(cluster), cluster.ctl_json("capacity")["usable"] // 2,
-                                   delta=PIECE)
+            # A report may count a block of the metadata copy while that is being written.
+            cluster.wait("one disk is available", poll_s=0.2, timeout_s=10, condition=lambda: (
+                available(cluster) == cluster.ctl_json("capacity")["usable"] // 2))
             Newcomer(cluster).apply("disk-unused", "add it", GROUP="default")
             cluster.wait("all findings have ended", lambda: not findings_of(cluster), poll_s=0.5)
 
