@@ -103,7 +103,19 @@ absl::Status PlaceInGroups(rpc::AdminClient& admin, DisksByGroup groups,
 std::string Activation::FindReason() {
   const StatusAnswer status =
       admin_->Ask(StatusRequest(), kActivationCallMs).value_or(StatusAnswer());
-  auto finding = std::ranges::find(status.findings(), config_.name, &Finding::host);
+  // The disks that it has joined with come before those of a host that it replaces.
+  HostListRequest own;
+  own.set_name(config_.name);
+  std::set<std::string> disks;
+  const HostListAnswer hosts = admin_->Ask(own, kActivationCallMs).value_or(HostListAnswer());
+  for (const HostInfo& info : hosts.hosts()) {
+    for (const uint32_t id : info.host().enrollment().disks())
+      disks.insert(absl::StrCat("disk ", id));
+  }
+  auto finding = std::ranges::find_if(
+      status.findings(), [&disks](const Finding& one) { return disks.contains(one.subject()); });
+  if (finding == status.findings().end())
+    finding = std::ranges::find(status.findings(), config_.name, &Finding::host);
   if (finding == status.findings().end()) finding = status.findings().begin();
   if (finding == status.findings().end()) return "see the logs of this host's daemons";
   return finding->text() + "; see 'storpoolctl explain'";

@@ -169,15 +169,17 @@ class Continuation {
   absl::Status HasNoState() const {
     const auto daemon = std::ranges::find_if(
         known_, [this](const std::string& address) { return answering_.contains(address); });
-    return remedy::Advise(
-        absl::FailedPreconditionError(absl::StrCat(
-            "this host has no metadata directory, and cannot read the copy on its disks (",
-            unread_.message(), ")",
-            daemon == known_.end()
-                ? ""
-                : "; run this command on the host of " + *daemon + ", unless that is the witness")),
-        "to continue from this host, stop its daemons, and {}",
-        {{remedy::Do::STOP, {remedy::kNode}}, remedy::Do::REPEAT});
+    absl::Status refusal = absl::FailedPreconditionError(
+        absl::StrCat("this host has no metadata directory, and cannot read the copy on its disks (",
+                     unread_.message(), ")"));
+    if (daemon != known_.end()) {
+      const std::string ip = env::HostOf(*daemon);
+      refusal = remedy::Advise(
+          refusal, remedy::Make("unless " + ip + " is the witness, run '{command}' there",
+                                {"storpoolctl cluster continue"}, ip));
+    }
+    return remedy::Advise(refusal, "to continue from this host, stop its daemons, and {}",
+                          {{remedy::Do::STOP, {remedy::kNode}}, remedy::Do::REPEAT});
   }
 
   // A daemon that was removed may still answer.
@@ -195,9 +197,13 @@ class Continuation {
       if (host == nullptr || !answering_.contains(host->enrollment().address())) continue;
       if (Votes(host->enrollment().address())) running.push_back(name);
       if (HasStore(folder()) || host->witness()) continue;
-      return absl::FailedPreconditionError(
-          "host " + name +
-          " has the newest metadata, and this one has none; run this command there");
+      return remedy::Advise(
+          absl::FailedPreconditionError("host " + name +
+                                        " has the newest metadata, and this one has none"),
+          remedy::Make("start this host's daemons again, and run '{command}' there",
+                       {remedy::Step(remedy::Do::START, {remedy::kNode}).At(""),
+                        "storpoolctl cluster continue"},
+                       name));
     }
     if (running.empty() || !HasStore(folder()) || 2 * (running.size() + 1) <= voters_.size())
       return absl::OkStatus();

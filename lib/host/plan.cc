@@ -265,10 +265,8 @@ class Planner {
     plan_.enroll.set_site(options_.site);
     plan_.enroll.set_witness(options_.witness);
     plan_.enroll.set_address(config_.address);
-    for (const HostDisk& disk : plan_.disks) {
-      config_.disks.push_back(disk.path);
-      plan_.enroll.add_disks(token_ ? disk.id : 0);
-    }
+    for (const HostDisk& disk : plan_.disks) config_.disks.push_back(disk.path);
+    plan_.enroll.mutable_disks()->Resize(static_cast<int>(plan_.disks.size()), 0);
     const auto listeners = OccupyPorts(listen_at_);
     if (!listeners.ok()) return listeners.status();
     SP_RETURN_IF_ERROR(token_              ? AskCluster()
@@ -417,6 +415,8 @@ class Planner {
     SP_RETURN_IF_ERROR(PlanReturn(layout_, *admin, hosts, *metadata, options_, plan_));
     if (plan_.keeps_place) return CheckReachesCluster(*admin, needs_etcd);
     SP_RETURN_IF_ERROR(CheckForceHasUse());
+    SP_RETURN_IF_ERROR(DropFormerIds(*admin, plan_));
+    std::ranges::transform(plan_.disks, plan_.enroll.mutable_disks()->begin(), &HostDisk::id);
     SP_ASSIGN_OR_RETURN(const HostInfo lost,
                         PlanReplacement(*admin, hosts, options_, plan_.enroll));
     SP_ASSIGN_OR_RETURN(const std::string former_address,
@@ -446,6 +446,7 @@ class Planner {
         plan_.lost_disks.push_back(disk);
     }
     SP_RETURN_IF_ERROR(CheckMayFormat(*admin, plan_, answer->enrollment(), options_.erase));
+    SP_RETURN_IF_ERROR(CheckHaveJournals(plan_, answer->enrollment()));
     return TakeEnrollment(answer->enrollment(), options_.erase, plan_);
   }
 

@@ -15,9 +15,9 @@
 #include "lib/env/posix/host.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/host/drive_copy.h"
+#include "lib/host/drive_owners.h"
 #include "lib/host/resumption.h"
 #include "lib/metadata/state/cluster/hosts.h"
-#include "lib/metadata/state/cluster/sites.h"
 #include "lib/model/cluster_level.h"
 #include "lib/remedy/refusal.h"
 #include "lib/server/membership/port_probe.h"
@@ -84,7 +84,11 @@ bool IsStillSealed(const metadata::Records& records) {
   return records.cluster.level() >= model::kWholeCopyLevel && records.cluster.secret().empty();
 }
 
-HostListAnswer HostsOfRecords(const metadata::Records& records) {
+// Also drops the ids that these records do not confirm.
+HostListAnswer HostsOfRecords(const metadata::Records& records, HostPlan& plan) {
+  std::map<uint32_t, uint64_t> stores;
+  for (const auto& [key, one] : records.disks.all()) stores[one.disk().id()] = one.disk().store();
+  DropFormerIds(stores, plan);
   HostListAnswer list;
   for (const auto& [key, host] : records.hosts.all()) {
     HostInfo& info = *list.add_hosts();
@@ -109,31 +113,25 @@ absl::Status CheckClusterIsGone(const metadata::Records& records, const HostPlan
     }
   }
   const std::vector<std::string> silent = server::FindUnreachable(addresses);
-  std::erase_if(addresses, [&](const auto& one) { return std::ranges::contains(silent, one); });
-  if (addresses.empty()) return absl::OkStatus();
-  const auto other = std::ranges::find_if(addresses, [&](const std::string& address) {
-    return !metadata::IsWitness(records, hosts[address]);
-  });
-  const std::string& address = other == addresses.end() ? addresses.front() : *other;
-  const absl::Status refusal = absl::FailedPreconditionError(
-      absl::StrCat("host ", hosts[address], " of this cluster answers at ", address));
-  if (other == addresses.end()) {
-    return remedy::Advise(
-        refusal,
-        "it is the witness, which has no data; if no host with disks runs, take it out with "
-        "'{command}' there, and {}",
-        {"storpoolctl cluster leave force", remedy::Do::REPEAT});
+  std::set<std::string> running;
+  for (const std::string& address : addresses) {
+    if (!std::ranges::contains(silent, address)) running.insert(hosts[address]);
   }
-  return remedy::Advise(
-      refusal,
-      "run '{command}' there, and join this host with its drives; if metadata has lost its "
-      "quorum, first run 'storpoolctl cluster continue' there",
-      {"storpoolctl cluster token"});
+  if (running.empty()) return absl::OkStatus();
+  // `cluster continue` there would give up what only the reinstalled hosts have.
+  const absl::Status refusal = remedy::Advise(
+      absl::FailedPreconditionError(absl::StrCat(
+          "host ", NameSome({running.begin(), running.end()}), " of this cluster answers")),
+      "if '{command}' works there, join this host with its drives", {"storpoolctl cluster token"});
+  return remedy::Advise(refusal,
+                        "if metadata has lost its quorum, run '{command}' there, which erases no "
+                        "drive, and {}; then join those again",
+                        {"storpoolctl cluster leave force", remedy::Do::REPEAT});
 }
 
 // A restored state gains a few generations by itself, so a copy that is not later may be newer too.
-HostListAnswer NewerHosts(const HostListAnswer& restored, const std::string& keys,
-                          const HostPlan& plan) {
+absl::StatusOr<HostListAnswer> NewerHosts(rpc::AdminClient& admin, const HostListAnswer& restored,
+                                          const std::string& keys, HostPlan& plan) {
   std::vector<std::string> paths;
   for (const HostDisk& disk : plan.disks) {
     if (disk.id != 0) paths.push_back(disk.path);
@@ -141,7 +139,9 @@ HostListAnswer NewerHosts(const HostListAnswer& restored, const std::string& key
   DriveCopy copy;
   const bool is_later = ReadDriveCopy(paths, keys, plan.config.cluster, copy).ok() &&
                         copy.records.cluster.generation() > restored.generation();
-  return is_later ? HostsOfRecords(copy.records) : restored;
+  if (is_later) return HostsOfRecords(copy.records, plan);
+  SP_RETURN_IF_ERROR(DropFormerIds(admin, plan));
+  return restored;
 }
 
 absl::Status CheckAllAreKnown(const HostListAnswer& hosts, const HostPlan& plan) {
@@ -149,9 +149,10 @@ absl::Status CheckAllAreKnown(const HostListAnswer& hosts, const HostPlan& plan)
     const auto has_it = [&disk](const HostInfo& info) {
       return std::ranges::contains(info.disks(), disk.id);
     };
-    if (disk.id == 0 || std::ranges::any_of(hosts.hosts(), has_it)) continue;
+    const embed::Occupant* own = disk.verdict.OwnDisk();
+    if (own == nullptr || std::ranges::any_of(hosts.hosts(), has_it)) continue;
     return remedy::Advise(
-        absl::FailedPreconditionError(absl::StrCat("disk ", disk.path, " was disk ", disk.id,
+        absl::FailedPreconditionError(absl::StrCat("disk ", disk.path, " was disk ", own->disk,
                                                    ", which the restored metadata does not know")),
         "if it was replaced or removed, leave it out; if this host was up for longer than the one "
         "where the rebuild began, run '{command}' there, and begin again here with '{command}'",
@@ -202,7 +203,8 @@ absl::Status ReadFormerCluster(const HostLayout& layout, const HostSetupOptions&
 
 absl::Status PlanRebuild(const HostSetupOptions& options, HostPlan& plan) {
   const metadata::Records& records = plan.copy->records;
-  SP_ASSIGN_OR_RETURN(const bool is_known, TakeFormerPlace(HostsOfRecords(records), options, plan));
+  SP_ASSIGN_OR_RETURN(const bool is_known,
+                      TakeFormerPlace(HostsOfRecords(records, plan), options, plan));
   if (!is_known) {
     return absl::FailedPreconditionError(
         "these drives are not of a host that 'cluster create' or 'cluster join' has set up; see "
@@ -224,7 +226,8 @@ absl::Status PlanReturn(const HostLayout& layout, rpc::AdminClient& admin,
                         const HostSetupOptions& options, HostPlan& plan) {
   SP_ASSIGN_OR_RETURN(const bool awaits_nodes, AwaitsNodes(admin));
   if (!awaits_nodes) return absl::OkStatus();
-  const HostListAnswer newer = NewerHosts(hosts, KeysForDrives(layout, options), plan);
+  SP_ASSIGN_OR_RETURN(const HostListAnswer newer,
+                      NewerHosts(admin, hosts, KeysForDrives(layout, options), plan));
   SP_RETURN_IF_ERROR(CheckAllAreKnown(newer, plan));
   const absl::StatusOr<bool> returns = TakeFormerPlace(newer, options, plan);
   if (!returns.value_or(false)) return returns.status();

@@ -162,7 +162,11 @@ absl::Status Replacement::Release() const {
   if (outcome.ok() || (outcome.is_answer && outcome.error.transient() && !IsUp(old_))) {
     return absl::OkStatus();
   }
-  return OfDisk(id(), "was not released: " + outcome.error.descr());
+  const absl::Status refusal = OfDisk(id(), "was not released: " + outcome.error.descr());
+  if (!outcome.is_answer || IsUp(old_) || options_.force) return refusal;
+  if (!outcome.error.remedies().empty())
+    return remedy::WithRemedies(refusal, outcome.error.remedies());
+  return remedy::Advise(refusal, remedy::Option("to give it up here, {}", {"force", "yes"}));
 }
 
 absl::Status Replacement::ReleaseIfOut() {

@@ -100,7 +100,9 @@ std::string DescribeRisk(const Survivors& survivors) {
                          ".\nIf they are only cut off, the cluster splits in two.\n");
   if (!survivors.exposed.empty()) {
     absl::StrAppend(&text, "If they went on without this host, their writes to these volumes are ",
-                    "lost: ", NameSome(survivors.exposed), ".\n");
+                    "lost: ", NameSome(survivors.exposed),
+                    ".\nIf you have their drives, 'cluster leave force' on all survivors and then "
+                    "'cluster rebuild' keep those writes.\n");
   }
   if (!survivors.stranded.empty()) {
     absl::StrAppend(&text, "Only they have current data of these, which stay down unless you give ",

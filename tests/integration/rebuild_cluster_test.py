@@ -126,7 +126,7 @@ class RebuildClusterTest(unittest.TestCase):
             shutil.rmtree(host.directory)
 
         rebuild = ["rebuild", "disks", drives["a"], *one.words[2:]]
-        with self.assertRaisesRegex(CommandFailed, "it is the witness.*cluster leave force"):
+        with self.assertRaisesRegex(CommandFailed, "host3 .* answers.*cluster leave force"):
             one.start(*rebuild)
         self.switch_off(witness)
         two.start("join", one.start(*rebuild)["token"], "disks", drives["b"], drives["c"],

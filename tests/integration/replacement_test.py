@@ -112,14 +112,23 @@ class ReplacementTest(unittest.TestCase):
         self.ctl("volume", "v", "create", "size", "32M", "template", "one")
         self.ctl("attach", "volume", "v", "client", "1")
         self.io(self.first, "write -q -P 7 0 4M")
+        self.ctl("disk", "add", *self.drive("hard")[1:], "journal", f"{self.folder}/flash",
+                 "journalSize", "128M", "directory", two.directory)
         self.lose(two)
+        os.unlink(f"{self.folder}/flash")
+        with self.assertRaisesRegex(CommandFailed, "journal.*leave this drive out"):
+            self.join(spare, "replace", "host2", "disks", f"{self.folder}/b", f"{self.folder}/hard")
         with self.assertRaisesRegex(CommandFailed, "is disk 201 of host host2.*'replace host2'"):
             self.join(spare, *self.drive("b"), "erase")
+
+        self.ctl("disk", "init", *self.drive("former")[1:], "id", "201")
+        with self.assertRaisesRegex(CommandFailed, "may need disk 201"):
+            self.join(spare, "replace", "host2", *self.drive("former"), "erase")
 
         # It is given up, and another drive is added, before it turns out to work.
         self.join(spare, "replace", "host2", "force", *self.drive("c"))
         self.ctl("disk", "add", *self.drive("d")[1:], "directory", spare.directory)
-        self.assertEqual(list(self.ctl("disk", "list")), ["101", "202", "203"])
+        self.assertNotIn("201", self.ctl("disk", "list"))
         self.assertIn("storpoolctl disk add OLD_DRIVE", str(self.ctl("explain")))
         self.ctl("disk", "add", f"{self.folder}/b", "directory", self.first.directory)
         self.io(self.first, "read -q -P 7 0 4M")

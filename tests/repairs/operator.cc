@@ -139,10 +139,10 @@ absl::Status Operator::Repair(const Accepts& accepts) {
     if (absl::IsAborted(followed)) return followed;
     if (followed.ok()) {
       ++followed_[Describe(*choice)];
-      if (steps_ != steps) refused_.clear();
     } else {
       refused_[Describe(*choice)] = may_force_;
     }
+    if (steps_ != steps) refused_.clear();  // also if only the remedy of a refusal has worked
   }
 }
 

@@ -70,6 +70,7 @@ TEST(RepairsTest, SeedsThatFoundABugPass) {
            10727,  // A removal that needed the vote of a lost witness did not count as blocked.
            3097,   // The refusal of a join did not lead through the rotation, nor `secret-missed`
                    // out.
+           40510,  // The refusal of `disk replace` had no typed step for an empty template.
        }) {
     ExpectRepaired(seed, /*is_aged=*/true);
   }
