@@ -134,7 +134,7 @@ absl::Status Operator::Repair(const Accepts& accepts) {
           absl::StrCat(choice ? "too many steps" : "no remedy is left", " for ",
                        open.empty() ? NameOf(findings.front()) : open.front()));
     }
-    const int steps = steps_;
+    has_worked_ = false;
     const absl::Status followed = Follow(*choice, 0);
     if (absl::IsAborted(followed)) return followed;
     if (followed.ok()) {
@@ -142,7 +142,7 @@ absl::Status Operator::Repair(const Accepts& accepts) {
     } else {
       refused_[Describe(*choice)] = may_force_;
     }
-    if (steps_ != steps) refused_.clear();  // also if only the remedy of a refusal has worked
+    if (has_worked_) refused_.clear();
   }
 }
 
@@ -261,6 +261,7 @@ absl::Status Operator::Follow(const remedy::Remedy& remedy, int depth) {
     if (status.ok()) status = Take(step, depth);
   }
   steps_ += changes_ != changes;
+  has_worked_ = has_worked_ || (status.ok() && changes_ != changes);
   return status;
 }
 

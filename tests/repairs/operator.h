@@ -64,6 +64,7 @@ class Operator {
   const SpoilRemedy spoil_;
   int steps_ = 0, attempts_ = 0, changes_ = 0;
   bool may_force_ = false;
+  bool has_worked_ = false;  // the last remedy, or one of its refusals', has changed something
   // Both by the words of a remedy.
   std::map<std::string, int> followed_;  // how often, until no finding has it
   std::map<std::string, bool> refused_;  // also by force? Until another remedy has worked.

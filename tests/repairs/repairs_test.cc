@@ -71,6 +71,7 @@ TEST(RepairsTest, SeedsThatFoundABugPass) {
            3097,   // The refusal of a join did not lead through the rotation, nor `secret-missed`
                    // out.
            40510,  // The refusal of `disk replace` had no typed step for an empty template.
+           50887,  // `cluster continue` is refused until a locked drive is given up.
        }) {
     ExpectRepaired(seed, /*is_aged=*/true);
   }
