@@ -74,10 +74,12 @@ absl::StatusOr<host::HostLayout> LayoutOfThisHost(const Session& session,
   return host::HostLayout::Of(host::PathExists(state + "/storpool.conf") ? state : "");
 }
 
-// A terminal shows one line that changes. A log gets a line every minute.
+// A terminal shows one line that changes. A log gets a line every minute, and when a wait begins.
 auto DrainProgressTo(World& world) {
-  return [&world, next_seconds = int64_t{0}](const host::DrainProgress& left) mutable {
-    if (!world.err_is_terminal && world.now_seconds() < next_seconds) return true;
+  return [&world, next_seconds = int64_t{0},
+          waited = false](const host::DrainProgress& left) mutable {
+    const bool waits = !left.waits_for.empty(), begins = !std::exchange(waited, waits) && waits;
+    if (!world.err_is_terminal && !begins && world.now_seconds() < next_seconds) return true;
     next_seconds = world.now_seconds() + 60;
     world.err << (world.err_is_terminal ? "\33[K" : "") << "   " << FormatSize(left.bytes_left)
               << " in " << left.chains_left << " chains left"

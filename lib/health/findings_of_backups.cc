@@ -36,10 +36,11 @@ void AddBridge(const metadata::Leader& leader, const backup::State& state, Findi
   findings
       .Add(Finding::WARNING, "bridge-down", "bridge",
            "no storpool_bridge is running: backups, restores and schedules wait")
-      .Because("it has stopped, or was never started")
+      .Because("it has stopped, was never started, or does not reach metadata")
       .Until("a bridge connects to metadata")
-      .Remedy("start it on a host that has the locations' files",
-              {{Do::ENABLE, {remedy::kBridge}}});
+      .Remedy("start it on a host that has the locations' files", {{Do::ENABLE, {remedy::kBridge}}})
+      .Remedy("if it runs, restart it, so that it reads its settings again",
+              {{Do::RESTART, {remedy::kBridge}}});
 }
 
 void AddLocation(const BackupLocation& location, const std::vector<BackupNewest>& newest,

@@ -175,7 +175,7 @@ class Continuation {
     if (daemon != known_.end()) {
       const std::string ip = env::HostOf(*daemon);
       refusal = remedy::Advise(
-          refusal, remedy::Make("unless " + ip + " is the witness, run '{command}' there",
+          refusal, remedy::Make("unless " + ip + " is the witness, run this command there",
                                 {"storpoolctl cluster continue"}, ip));
     }
     return remedy::Advise(refusal, "to continue from this host, stop its daemons, and {}",
@@ -200,7 +200,7 @@ class Continuation {
       return remedy::Advise(
           absl::FailedPreconditionError("host " + name +
                                         " has the newest metadata, and this one has none"),
-          remedy::Make("start this host's daemons again, and run '{command}' there",
+          remedy::Make("start this host's daemons again, and run this command there",
                        {remedy::Step(remedy::Do::START, {remedy::kNode}).At(""),
                         "storpoolctl cluster continue"},
                        name));

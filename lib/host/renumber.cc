@@ -13,6 +13,7 @@
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/host/activation.h"
 #include "lib/host/disk_keys.h"
+#include "lib/host/intake.h"
 #include "lib/host/metadata_directory.h"
 #include "lib/host/network.h"
 #include "lib/model/cluster_level.h"
@@ -57,9 +58,7 @@ class Renumbering {
     SP_ASSIGN_OR_RETURN(const auto lock, LockHost(layout_));
     if (!options_.dry_run) SP_RETURN_IF_ERROR(CheckDaemonsAreStopped(layout_));
     SP_RETURN_IF_ERROR(daemons_.CheckInstalled());
-    for (const std::string& path : before_.disks) {
-      SP_RETURN_IF_ERROR(CheckDiskWouldOpen(path, before_.disk_key));
-    }
+    SP_RETURN_IF_ERROR(CheckKeys());
     SP_RETURN_IF_ERROR(ChooseAddresses());
     SP_RETURN_IF_ERROR(PlanMetadata());
     SP_RETURN_IF_ERROR(PlanSettings());
@@ -69,6 +68,28 @@ class Renumbering {
   }
 
  private:
+  // A disk that is locked already must not keep the others down.
+  absl::Status CheckKeys() const {
+    size_t locked = 0;
+    for (const std::string& path : before_.disks) {
+      const absl::Status opens = CheckDiskWouldOpen(path, before_.disk_key);
+      if (opens.ok()) continue;
+      const DiskListAnswer list = ConnectAsHost(layout_, before_)
+                                      ->Ask(DiskListRequest(), /*timeout_ms=*/1000)
+                                      .value_or(DiskListAnswer());
+      if (++locked < before_.disks.size() && FindServingDisk(list, before_.id, path) == nullptr)
+        continue;
+      const absl::Status refusal = remedy::Advise(
+          opens, "restore its key, or let the recovery key set a new one with '{command}'",
+          {{"storpoolctl disk key change $0 NEW_KEY key RECOVERY_KEY", path}});
+      return remedy::Advise(
+          refusal,
+          "if no key is left, run '{command}', and join in this host's place with 'replace'",
+          {"storpoolctl cluster leave force"});
+    }
+    return absl::OkStatus();
+  }
+
   // What becomes of this host's metadata directory.
   enum class Folder { kStays, kMovesItsEtcd, kIsRestored, kIsSetAside };
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <set>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -181,7 +182,7 @@ absl::StatusOr<std::optional<DrainProgress>> Replacement::Look(uint32_t successo
   if (old == nullptr || added == nullptr) {
     return OfDisk(old == nullptr ? id() : successor, "was forgotten meanwhile");
   }
-  old_ = *old;
+  const uint32_t chains_before = std::exchange(old_, *old).chains();
   DrainProgress progress{.chains_left = old_.chains()};
   // If both are out, their node is restarting, and the old disk has not failed.
   if (!IsUp(*added) || old_.has_opened_percent()) {
@@ -199,6 +200,13 @@ absl::StatusOr<std::optional<DrainProgress>> Replacement::Look(uint32_t successo
   if (blocked_looks > kBlockedLooksMax) {
     return remedy::Advise(OfDisk(id(), "cannot be drained: " + progress.waits_for),
                           "'{command}' shows the remedy", {"storpoolctl explain"});
+  }
+  // Status costs more than the other calls, so it is asked only when the drain seems to stand.
+  if (progress.waits_for.empty() && progress.chains_left == chains_before) {
+    SP_ASSIGN_OR_RETURN(const StatusAnswer status, admin_.Ask(StatusRequest()));
+    const auto stall = std::ranges::find(status.findings(), "resync-stalled", &Finding::kind);
+    if (stall != status.findings().end())
+      progress.waits_for = stall->cause() + "; see 'storpoolctl explain'";
   }
   if (const DiskInfo* awaited = FindAwaitedDisk(list, old_)) {
     progress.waits_for = absl::StrCat("disk ", awaited->disk().id(), " is not up");

@@ -88,7 +88,10 @@ class SystemdDaemons final : public HostDaemons {
     // systemctl does not make its links durable.
     SP_RETURN_IF_ERROR(RunTool("systemctl enable " + units).status());
     SP_RETURN_IF_ERROR(RunTool("sync /etc/systemd/system/multi-user.target.wants").status());
+    const bool were_stopped = !RunTool("systemctl is-active storpool_client").ok();
     const absl::Status started = RunTool("systemctl start " + units).status();
+    // They were stopped for new settings, which a bridge needs too. Most hosts have none.
+    if (were_stopped) RunTool("systemctl try-restart --no-block storpool_bridge").IgnoreError();
     SP_RETURN_IF_ERROR(Check());
     return started;
   }
@@ -120,6 +123,7 @@ absl::Status StopSystemdDaemons() {
 }
 
 absl::Status DisableSystemdDaemons() {
+  RunTool("systemctl disable --now storpool_bridge").IgnoreError();  // Most hosts have none.
   return RunTool(absl::StrCat("systemctl disable --now ", kAllUnits)).status();
 }
 

@@ -106,6 +106,7 @@ class FaultsTest(unittest.TestCase):
         job = self.last_job()
         self.assertLess(job["transferredBytes"], (time.monotonic() - began + 2) * 2 * MIB)
         cluster.wait("the bridge is missed", lambda: "bridge-down" in cluster.finding_kinds())
+        self.assertIn("systemctl restart storpool_bridge", cluster.ctl("explain"))
         packs = set(self.folder.glob("pack/*/*/*-0"))
         cluster.ctl("location", self.name, "update", "bw", "-")
         cluster.bridge.start()

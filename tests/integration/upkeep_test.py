@@ -76,7 +76,7 @@ class KeysTest(SiteTest):
 
         self.stop(second)
         os.remove(key)
-        with self.assertRaisesRegex(CommandFailed, "would stay locked"):
+        with self.assertRaisesRegex(CommandFailed, "would stay locked.*disk key change"):
             self.renumber(second, "127.0.0.12")
 
     def follow(self, kind, text, **values):

@@ -18,15 +18,15 @@ from tests.lint.source_tree import SourceTree
 NOT_IN_PODS = {"AddBridge", "AddDiskOut", "AddFreedElsewhere", "AddGivenUp", "AddHalted",
                "AddLockedDisk", "AddRemediesForLostHost", "AddShareWarning",
                "Call(HostEnrollRequest)", "Call(MetadataAddRequest)", "CheckCanShutDown",
-               "CheckDown", "CheckMember", "HasNoState", "OfStandbys", "RemediesForDivergence",
-               "RemediesForStall", "WhileStopped"}
+               "CheckDown", "CheckMember", "CheckOtherDaemons", "HasNoState", "OfStandbys",
+               "RemediesForDivergence", "RemediesForStall", "WhileStopped"}
 # Functions with a remedy that speaks of starting or stopping, and has no such step.
 ONLY_IN_TEXT = {
     # The finding about each daemon that is down has the step.
     "AddLeftBehindHosts", "AddLogSpace", "AddMissingVotes", "AddRotationFinding",
     "AddSiteWithQuorum", "OfRestoration", "RemediesForStall",
     # Only the operator knows the host or the directory.
-    "AddChainsDown", "AddHalted", "CheckNotMoved", "CheckRaise",
+    "AddHalted", "CheckNotMoved", "CheckRaise",
     # They mean something else: a guest, another program, a requirement, or no restart.
     "AddRefusedSessions", "AddUnencryptedDisks", "ExplainStall", "OccupyPorts", "OfListeners"}
 # Values for which an id does not do, by the word before them.

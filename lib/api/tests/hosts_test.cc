@@ -343,6 +343,20 @@ TEST_F(HostsTest, ARemovalKeepsAllCopiesAndSurvivesAFailover) {
   EXPECT_EQ(Remove("h4"), "");
 }
 
+TEST_F(HostsTest, ARemovedHostMayRunProgramsButNoBridge) {
+  ASSERT_EQ(Remove("h4"), "");
+  ASSERT_TRUE(GetsRemoved("h4"));
+  for (const auto& [name, is_dismissed] : {std::pair("bridge-1", true), {"bench", false}}) {
+    metadata::PeerState peer;
+    peer.link = &cluster.client(1);
+    peer.hello.set_host("h4");
+    peer.hello.set_takes_stop_order(true);
+    peer.hello.mutable_client()->set_leased(true);
+    peer.hello.mutable_client()->set_name(name);
+    EXPECT_EQ(metadata::DismissIfRemoved(cluster.state(), peer), is_dismissed) << name;
+  }
+}
+
 TEST_F(HostsTest, ALostHostIsRemovedAndReturnsOnlyOnceForgotten) {
   cluster.node(4).Kill(/*refused=*/true);
   Run(2);

@@ -23,7 +23,9 @@ std::string HostOfClient(const State& state, const LiveView& live, uint32_t clie
 // A stop order is better than a refusal, after which a service manager would restart the daemon.
 bool DismissIfRemoved(const State& state, const PeerState& peer) {
   const absl::Status allowed = CheckHostNotRemoved(state, peer.hello.host());
-  if (allowed.ok() || peer.hello.client().leased()) return false;
+  // Of the clients with leased ids, only the bridge is a daemon of its host.
+  const ClientHere& client = peer.hello.client();
+  if (allowed.ok() || (client.leased() && !client.name().starts_with("bridge-"))) return false;
   FromMetadata message;
   if (peer.hello.takes_stop_order()) {
     message.mutable_stop()->set_reason(std::string(allowed.message()));
