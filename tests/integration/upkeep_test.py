@@ -79,6 +79,17 @@ class KeysTest(SiteTest):
         with self.assertRaisesRegex(CommandFailed, "would stay locked.*disk key change"):
             self.renumber(second, "127.0.0.12")
 
+    def test_a_locked_disk_does_not_keep_the_others_from_a_new_address(self):
+        first, = self.cluster(1, "encrypt")
+        other, drive = self.generate("other"), self.path("second")
+        self.ctl(f"disk add {drive} size 256M")
+        self.ctl("disk 102 remove force yes")
+        self.ctl(f"disk key change {drive} {other}")
+        self.stop(first)
+        os.remove(other)
+        self.renumber(first, "127.0.0.12")
+        self.until("disk 101 is up", lambda: self.data("disk list")["101"]["up"])
+
     def follow(self, kind, text, **values):
         finding = next(one for one in self.findings() if one["kind"] == kind)
         for command in next(one for one in finding["remedies"] if text in one["text"])["commands"]:
