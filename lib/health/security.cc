@@ -197,12 +197,21 @@ SecurityStatusAnswer SecurityStatusOf(const HostsView& view) {
     pending->set_up(is_up);
     return pending;
   };
+  // The daemons of a host share its secrets, so a client with the current one shows that the
+  // host's node will have it when it starts.
+  const auto has_current_secret = [&](const std::string& host) {
+    return !host.empty() && std::ranges::any_of(state.clients(), [&](const auto& one) {
+      const metadata::PeerFacts facts = live.client(one.second.id());
+      return facts.up && facts.host == host && facts.security.used() == status.secret_fingerprint();
+    });
+  };
   const auto look_at = [&](const std::string& member, const std::string& host,
                            const metadata::PeerFacts& facts) {
     // The connection of a host that has lost power stays open.
     const bool is_up = facts.up && view.now - facts.last_heard < kSilentAfter;
     if (IsPending(facts.security, is_up, status.rotation())) add(member, host, is_up);
     if (facts.up || std::ranges::count(security.left_behind(), member) == 0) return;
+    if (has_current_secret(host)) return;
     SecurityStatusAnswer::Pending& left = *status.add_left_behind();
     left.set_member(member);
     left.set_host(host);

@@ -72,6 +72,7 @@ TEST(RepairsTest, SeedsThatFoundABugPass) {
                    // out.
            40510,  // The refusal of `disk replace` had no typed step for an empty template.
            50887,  // `cluster continue` is refused until a locked drive is given up.
+           60994,  // `secret-missed` stayed for a stopped node whose host had the secret.
        }) {
     ExpectRepaired(seed, /*is_aged=*/true);
   }
