@@ -88,7 +88,7 @@ class KeysTest(SiteTest):
         self.stop(first)
         os.remove(other)
         self.renumber(first, "127.0.0.12")
-        self.until("disk 101 is up", lambda: self.data("disk list")["101"]["up"])
+        self.until("disk 101 is up", lambda: self.data("disk list")["101"]["generationLeft"] == -1)
 
     def follow(self, kind, text, **values):
         finding = next(one for one in self.findings() if one["kind"] == kind)
