@@ -58,8 +58,14 @@ std::string WhatMayBeLost(const MetadataStatusAnswer& status) {
   if (IsRestarting(status)) return "an etcd member is restarting as planned";
   const Voting voting(status);
   const int spare = voting.Spare();
-  if (spare > 1) return absl::StrCat("any ", spare, " may be lost");
-  if (spare == 1) return "any one may be lost";
+  if (spare > 0) {
+    const bool is_sure =
+        std::ranges::none_of(status.etcd(), &MetadataStatusAnswer::EtcdMember::links_are_unknown);
+    return absl::StrCat("any ", spare == 1 ? "one" : absl::StrCat(spare), " may be lost",
+                        is_sure ? ""
+                                : ", if the etcd members reach each other; their /metrics cannot "
+                                  "be read to check that");
+  }
   return absl::StrCat("if ", WhoIsNeeded(status, voting), " is lost, nothing can be changed");
 }
 

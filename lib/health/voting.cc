@@ -18,17 +18,26 @@ std::string IpOf(const std::string& address) { return address.substr(0, address.
 
 bool IsUnreachedFrom(const Voting::Part& to, const Voting::Part& from) {
   if (to.member == nullptr) return false;
+  if (from.member != nullptr && !to.member->reached_by().empty())
+    return !std::ranges::contains(to.member->reached_by(), from.member->address());
   return (from.daemon != nullptr &&
           std::ranges::contains(to.member->unreached_from(), from.daemon->name())) ||
          (from.member != nullptr &&
           std::ranges::contains(from.member->unreached_members(), to.member->address()));
 }
 
-// One that this daemon does not reach counts only if its own daemon shows that it is alive.
+// One that this daemon does not reach, or that lacks a leader, counts only if a broken link
+// explains that, and its own daemon or another member shows that it is alive.
 bool WouldVote(const Voting::Part& part, const std::vector<Voting::Part>& parts) {
   if (part.member->learner()) return false;
   if (Votes(*part.member)) return true;
-  if (part.daemon == nullptr || !part.daemon->runs() || IsUnreachedFrom(part, part)) return false;
+  if (part.daemon == nullptr && !part.member->answers()) return !part.member->reached_by().empty();
+  if (part.daemon == nullptr) {
+    return !part.member->links_are_unknown() &&
+           std::ranges::any_of(
+               parts, [&](const Voting::Part& other) { return IsUnreachedFrom(other, part); });
+  }
+  if (!part.daemon->runs() || IsUnreachedFrom(part, part)) return false;
   return std::ranges::any_of(parts, [&](const Voting::Part& other) {
     const bool leads = other.daemon != nullptr && other.daemon->leads();
     return (leads || part.member->answers()) && IsUnreachedFrom(other, part);

@@ -17,6 +17,7 @@ namespace {
 constexpr uint64_t kHostsMax = 7;
 constexpr uint32_t kLossChains = 8;
 constexpr int kLossRounds = 3;
+constexpr uint64_t kExternalEtcdEvery = 4;  // seeds
 // Then every daemon has said whom it reaches.
 constexpr Duration kRenewedWithin = Duration::Seconds(6);
 // Then the leader has read that. The manual allows 15 s.
@@ -48,7 +49,11 @@ std::vector<HostPlan> DrawHosts(Random& random) {
 class LossRun {
  public:
   LossRun(uint64_t seed, const Seams& seams, bool verbose)
-      : random_(seed ^ 0x1055e5), hosts_(seed, DrawHosts(random_), seams, verbose) {}
+      : random_(seed ^ 0x1055e5), hosts_(seed, DrawHosts(random_), seams, verbose) {
+    // Only the built-in etcd has a witness.
+    cluster().site().has_external_etcd =
+        seed % kExternalEtcdEvery == kExternalEtcdEvery - 1 && !hosts_.plans().back().is_witness;
+  }
 
   absl::StatusOr<LossCounts> Run() {
     SP_RETURN_IF_ERROR(hosts_.Start(0));

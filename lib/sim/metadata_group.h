@@ -23,6 +23,7 @@ class SimMetadataGroup final : public api::MetadataGroup {
         votes_(votes),
         own_(std::move(own)),
         seams_(site.seams),
+        is_external_(site.has_external_etcd),
         keyring_(site.KeyringOf(ControlNetwork::kMetadata)) {}
 
   std::vector<std::string> Unreached() const {
@@ -33,7 +34,7 @@ class SimMetadataGroup final : public api::MetadataGroup {
 
   MetadataStatusAnswer Status() const override {
     MetadataStatusAnswer status;
-    status.set_etcd_is_own(true);
+    status.set_etcd_is_own(!is_external_);
     for (const shared_log::Roster::Daemon& daemon : log_.daemons()) {
       MetadataStatusAnswer::Daemon& one = *status.add_daemons();
       one.set_name(daemon.name);
@@ -51,6 +52,11 @@ class SimMetadataGroup final : public api::MetadataGroup {
       member.set_address(name);
       member.set_answers(votes_.Reaches(own_, name));
       member.set_lacks_majority(member.answers() && !votes_.HasLeader(name));
+      for (const std::string& other : votes_.members()) {  // as the metrics show
+        if (!is_external_ || !votes_.Reaches(own_, other)) continue;
+        if (member.answers() && !votes_.Reaches(other, name)) member.add_unreached_members(other);
+        if (!member.answers() && votes_.Reaches(other, name)) member.add_reached_by(other);
+      }
     }
     for (const shared_log::Roster::Daemon& daemon : log_.daemons()) {
       health::NoteUnreached(
@@ -80,6 +86,7 @@ class SimMetadataGroup final : public api::MetadataGroup {
   StoreVotes& votes_;
   const std::string own_;
   const Seams& seams_;
+  const bool is_external_;
   const SimKeyring* const keyring_;  // which the daemons share; may be nullptr
 };
 

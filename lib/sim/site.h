@@ -178,6 +178,7 @@ struct Site {
 
   bool has_spare_bays = false;  // A running node can open a disk that was added to SimNode::disks.
   std::map<std::string, std::string> machines = {};  // by process, with Layout::kListed
+  bool has_external_etcd = false;  // Its members still run on the hosts of the metadata daemons.
 
   std::string HostOf(const std::string& process) const {
     return layout == Layout::kListed ? machines.at(process) : MachineOf(layout, process);

@@ -78,7 +78,8 @@ TEST_P(LossesTest, LossesDoWhatWasSaid) {
 }
 
 TEST(LossRegressionTest, SeedsThatFoundFaultsPass) {
-  for (const uint64_t seed : {7010825, 7020212, 7020273, 8020372, 8020529, 8030045, 8030994})
+  for (const uint64_t seed :
+       {7010825, 7020212, 7020273, 8020372, 8020529, 8030045, 8030994, 9200027, 9200171})
     EXPECT_EQ(RunLosses(seed).status(), absl::OkStatus()) << "seed " << seed;
 }
 

@@ -123,9 +123,14 @@ void EtcdHealth::ReadLinks() {
   }
   links_->Poll(addresses);
   for (Known& member : known_) {
+    member.health.links_are_unknown =
+        addresses.contains(member.id) && links_->unknown().contains(member.id);
     member.health.unreached.clear();
+    member.health.reached_by.clear();
     for (const auto& [id, address] : addresses) {
       if (links_->broken().contains({member.id, id})) member.health.unreached.push_back(address);
+      if (!member.health.answers && links_->Connects(id, member.id))
+        member.health.reached_by.push_back(address);
     }
   }
   read_links_.StartIn(kReadLinksEvery);

@@ -37,6 +37,8 @@ struct EtcdMemberHealth {
   // Addresses of the running members to which it has no connection. Only if peer ports are not
   // probed.
   std::vector<std::string> unreached;
+  std::vector<std::string> reached_by;  // If it does not answer: those that are connected to it.
+  bool links_are_unknown = false;       // it answers, but its metrics cannot be read
   Instant answers_since;
   bool leads = false;
   bool lacks_leader = false;  // it answers, and has no majority with it

@@ -12,6 +12,15 @@ namespace {
 constexpr size_t kMetricsBytesMax = 8 << 20;
 constexpr long kMetricsSecondsMax = 2;
 
+// What is in both rounds. `last` becomes `now`.
+template <typename Set>
+Set Confirmed(Set now, Set& last) {
+  Set both;
+  std::ranges::set_intersection(now, last, std::inserter(both, both.end()));
+  last = std::move(now);
+  return both;
+}
+
 }  // namespace
 
 // etcd_network_active_peers{Local="8e9e05c52164694d",Remote="91bc3c398fb3c146"} 1
@@ -51,19 +60,23 @@ void EtcdLinks::Poll(const std::map<uint64_t, std::string>& addresses) {
   for (const auto& [id, answer] : round_) {
     if (answer.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return;
   }
-  std::map<uint64_t, std::set<uint64_t>> active;
+  active_.clear();
+  std::set<uint64_t> silent;
   for (auto& [id, answer] : std::exchange(round_, {})) {
-    if (ActivePeers peers = answer.get()) active[id] = *std::move(peers);
+    if (ActivePeers peers = answer.get()) {
+      active_[id] = *std::move(peers);
+    } else {
+      silent.insert(id);
+    }
   }
   Links missing;
-  for (const auto& [from, peers] : active) {
-    for (const uint64_t to : std::views::keys(active)) {
+  for (const auto& [from, peers] : active_) {
+    for (const uint64_t to : std::views::keys(active_)) {
       if (to != from && !peers.contains(to)) missing.emplace(from, to);
     }
   }
-  broken_.clear();
-  std::ranges::set_intersection(missing, missing_, std::inserter(broken_, broken_.end()));
-  missing_ = std::move(missing);
+  broken_ = Confirmed(std::move(missing), missing_);
+  unknown_ = Confirmed(std::move(silent), silent_);
   for (const auto& [id, address] : addresses)
     round_[id] = std::async(std::launch::async, &EtcdLinks::Ask, this, address);
 }

@@ -31,6 +31,12 @@ class EtcdLinks {
   // Takes the answers of the last round and begins the next, unless one is still due.
   void Poll(const std::map<uint64_t, std::string>& addresses);
   const Links& broken() const { return broken_; }
+  // As the last round showed it, also of a member that was not asked.
+  bool Connects(uint64_t from, uint64_t to) const {
+    return active_.contains(from) && active_.at(from).contains(to);
+  }
+  // The members that gave no metrics twice in a row.
+  const std::set<uint64_t>& unknown() const { return unknown_; }
 
   using ActivePeers = std::optional<std::set<uint64_t>>;  // none: it gives no metrics
   // Any thread; blocks.
@@ -40,7 +46,9 @@ class EtcdLinks {
   const std::string scheme_;
   HttpClient http_;
   std::map<uint64_t, std::future<ActivePeers>> round_;  // They use `http_`.
+  std::map<uint64_t, std::set<uint64_t>> active_;
   Links missing_, broken_;
+  std::set<uint64_t> silent_, unknown_;
 };
 
 }  // namespace storpool::env

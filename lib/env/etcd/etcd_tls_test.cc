@@ -76,6 +76,15 @@ TEST_F(EtcdTlsTest, MetricsAreReadWithTheSameCertificates) {
   EXPECT_FALSE(EtcdLinks(others_).Ask(member).has_value());
 }
 
+TEST_F(EtcdTlsTest, MetricsThatCannotBeReadAreReported) {
+  EtcdLinks links(others_);
+  for (int i = 0; i < 200 && links.unknown().empty(); ++i) {
+    links.Poll({{7, cluster_->options().endpoints[0]}});
+    reactor_.RunUntil([] { return false; }, Duration::Millis(50));
+  }
+  EXPECT_TRUE(links.unknown().contains(7));
+}
+
 TEST_F(EtcdTlsTest, SaysInOneSentenceWhoseCertificateIsWrong) {
   EXPECT_EQ(Ask(ours_), "");
   const std::string member = "etcd at " + cluster_->options().endpoints[0];

@@ -120,6 +120,8 @@ void EtcdMetadataGroup::AddMember(const env::EtcdMemberHealth& member,
   one.set_quota_bytes(member.quota_bytes);
   for (const std::string& alarm : member.alarms) one.add_alarms(alarm);
   for (const std::string& address : member.unreached) one.add_unreached_members(address);
+  for (const std::string& address : member.reached_by) one.add_reached_by(address);
+  one.set_links_are_unknown(member.links_are_unknown);
   for (MetadataStatusAnswer::Daemon& daemon : *answer.mutable_daemons()) {
     if (!member.diverged || daemon.name() != member.name) continue;
     daemon.set_diverged("its etcd member has applied other entries than the other members");
