@@ -43,7 +43,7 @@ NodeSet ChainCompany::Together(NodeSet nodes) const {
 // With two that clients hear, those are head and tail.
 NodeSet ChainCompany::Staying(uint32_t table, NodeSet nodes) const {
   const NodeSet stay = Together(nodes), heard = stay & ~Unheard(table);
-  return std::has_single_bit(heard) ? heard : stay;
+  return std::has_single_bit(heard) && !keep_several_.contains(table) ? heard : stay;
 }
 
 bool ChainCompany::MayJoin(uint32_t table, uint32_t node, NodeSet nodes, NodeSet planned) const {

@@ -9,6 +9,7 @@
 #include <bit>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "lib/base/limits.h"
@@ -48,7 +49,10 @@ class ChainCompany {
 
   // A client of the table does not hear these: they serve in the middle, or not at all.
   void Heed(uint32_t table, NodeSet nodes) { unheard_[table] |= nodes; }
-  // That counts only for the order, and only in tables in which no client is heeded.
+  // But no chain of the table is left with a single mirror for that: its writes need more. A mirror
+  // may stop before the company is decided again.
+  void KeepSeveral(uint32_t table) { keep_several_.insert(table); }
+  // Such a client counts only for the order, and only in tables in which no client is heeded.
   void Doubt(uint32_t table, NodeSet nodes) { doubted_[table] |= nodes; }
 
   bool operator==(const ChainCompany&) const = default;
@@ -70,6 +74,7 @@ class ChainCompany {
   Cuts cuts_;
   NodeSet group_ = 0;
   std::map<uint32_t, NodeSet> unheard_, doubted_;  // by table
+  std::set<uint32_t> keep_several_;
 };
 
 }  // namespace storpool::metadata

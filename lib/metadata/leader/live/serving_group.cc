@@ -137,6 +137,7 @@ ChainCompany CompanyOf(const Topology& t) {
         if (!client.is_restricted &&
             (of_group || CanAvoid(t, company, t.tables->at(table), unheard))) {
           company.Heed(table, client.misses);
+          if (!of_group && t.tables->at(table).needed > 1) company.KeepSeveral(table);
         } else if (IsAtHome(t, client, group)) {
           company.Doubt(table, client.misses);
         }

@@ -80,6 +80,15 @@ TEST(ChainCompany, GuestsOutsideTheGroupAreServedOnlyIfThatStopsNobody) {
   }
 }
 
+TEST(ChainCompany, NorIfAnotherMirrorStopsMeanwhile) {
+  Topology topology = TopologyWith({{1, 2, 3}}, {}, /*needed=*/2);
+  topology.clients = {{4, GuestsAt(4, {2})}};
+  const ChainCompany company = CompanyOf(topology);
+  EXPECT_TRUE(company.IsAvoidedAtEnds(1, 2));
+  EXPECT_EQ(company.Staying(1, SetOf({1, 2})), SetOf({1, 2}));
+  EXPECT_TRUE(company.MayJoin(1, 2, SetOf({1}), SetOf({1, 2})));
+}
+
 TEST(ChainCompany, TheGuestsOfOneTableDecideForAllTablesUnlessAGroupServesAlready) {
   Topology topology = TopologyWith({{1, 2}}, {{1, 2}});
   topology.clients[1] = GuestsAt(2, {});
