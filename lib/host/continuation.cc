@@ -246,7 +246,8 @@ class Continuation {
 
   absl::Status Confirm() {
     if (!options_.dry_run && restores()) SP_RETURN_IF_ERROR(CheckDaemonsAreStopped(layout_));
-    if (is_confirmed_) return absl::OkStatus();
+    // An earlier call may still have read the drives, so their loss needs its own confirmation.
+    if (is_confirmed_ && has_drives_) return absl::OkStatus();
     const std::string risk =
         DescribeRisk(survivors_) +
         (has_drives_ ? "" : "No drive of this host can be read, so its disks count as lost too.\n");
@@ -305,7 +306,17 @@ class Continuation {
       SP_RETURN_IF_ERROR(daemons_.Start(running));
       return Activation(admin, running, daemons_).AwaitDaemons();
     }));
-    if ((restores() || copy_.records.cluster.restoring()) && !followers.empty()) {
+    const bool is_restoring = restores() || copy_.records.cluster.restoring();
+    if (is_restoring && embed::KeysOf(config_.cluster).size() > 1 &&
+        copy_.records.cluster.security().order().rotation().phase() == SecretRotation::ADD) {
+      options_.on_note(
+          absl::StrCat("The secret is being rotated, and metadata now accepts only the new one. "
+                       "Copy ",
+                       layout_.cluster_file,
+                       " to each other host that has not applied it, and run there:\n"
+                       "  storpoolctl secret apply FILE\n"));
+    }
+    if (is_restoring && !followers.empty()) {
       options_.on_note(
           absl::StrCat(is_restored_ ? "Unless it has followed, run this on " : "Run this on ",
                        NameSome(followers), ":\n  ", "storpoolctl cluster renumber metadata ",

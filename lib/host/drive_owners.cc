@@ -119,8 +119,8 @@ absl::Status CheckMayFormat(rpc::AdminClient& admin, const HostPlan& plan,
   return absl::OkStatus();
 }
 
-absl::Status CheckHaveJournals(const HostPlan& plan, const Host::Enrollment& enrollment) {
-  for (const auto& [drive, id] : std::views::zip(plan.disks, enrollment.disks())) {
+absl::Status CheckHaveJournals(const HostPlan& plan, absl::Span<const uint32_t> ids) {
+  for (const auto& [drive, id] : std::views::zip(plan.disks, ids)) {
     if (drive.id != id) continue;
     embed::OfflineDisks disks(plan.config.disk_key + "," + plan.recovery_key);
     const absl::StatusOr<offline::OfflineDisk*> disk = disks.Open(drive.path);

@@ -9,6 +9,7 @@
 #include <map>
 
 #include "absl/status/status.h"
+#include "absl/types/span.h"
 #include "lib/host/plan.h"
 
 namespace storpool::host {
@@ -24,6 +25,6 @@ absl::Status CheckMayFormat(rpc::AdminClient& admin, const HostPlan& plan,
                             const Host::Enrollment& enrollment, bool erase, uint32_t replaced = 0);
 
 // For those that keep their ids: a disk without its journal would never come up.
-absl::Status CheckHaveJournals(const HostPlan& plan, const Host::Enrollment& enrollment);
+absl::Status CheckHaveJournals(const HostPlan& plan, absl::Span<const uint32_t> ids);
 
 }  // namespace storpool::host

@@ -8,6 +8,7 @@
 #include "lib/base/check.h"
 #include "lib/env/posix/durable_file.h"
 #include "lib/host/daemons.h"
+#include "lib/server/config/history_file.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
 namespace storpool::host {
@@ -64,6 +65,12 @@ absl::StatusOr<std::string> LeaveCluster(const HostLayout& layout, bool force) {
   if (!force) SP_RETURN_IF_ERROR(CheckMayLeave(layout));
   SP_RETURN_IF_ERROR(CheckDaemonsAreStopped(layout));
   if (UsesSystemd(layout)) SP_RETURN_IF_ERROR(DisableSystemdDaemons());
+  // They would make this host stop a cluster that did not take part in its last restore.
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator(layout.state, ignored)) {
+    if (entry.path().filename().string().starts_with(server::kHistoryFilePrefix))
+      paths.push_back(entry.path());
+  }
   std::string archive;
   for (int number = 1; archive.empty() || PathExists(archive); ++number) {
     archive = absl::StrCat(layout.state, "/former", number);

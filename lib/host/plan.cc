@@ -258,8 +258,8 @@ class Planner {
     auto disks = InspectHostDisks(options_.disks, config_.cluster.uuid, layout_);
     if (!disks.ok()) return disks.status();
     plan_.disks = *std::move(disks);
-    SP_RETURN_IF_ERROR(PlanEncryption(settings->values));
     config_.name = options_.name.empty() ? server::HostName() : options_.name;
+    SP_RETURN_IF_ERROR(PlanEncryption(settings->values));
     plan_.enroll.set_name(config_.name);
     plan_.enroll.set_rack(options_.rack);
     plan_.enroll.set_site(options_.site);
@@ -279,7 +279,16 @@ class Planner {
   absl::Status PlanEncryption(server::Settings settings) {
     SecurityStatusAnswer security;
     if (token_) {
-      SP_ASSIGN_OR_RETURN(security, ConnectAsHost(layout_, config_)->Ask(SecurityStatusRequest()));
+      const auto admin = ConnectAsHost(layout_, config_);
+      SP_ASSIGN_OR_RETURN(security, admin->Ask(SecurityStatusRequest()));
+      SP_ASSIGN_OR_RETURN(const DiskListAnswer list, admin->Ask(DiskListRequest()));
+      // New drives take the groups, and so the data, of those that they replace.
+      const std::string& former = options_.replaces.empty() ? config_.name : options_.replaces;
+      if (std::ranges::any_of(list.disks(), [&former](const DiskInfo& info) {
+            return info.host() == former && info.device().encrypted();
+          })) {
+        security.mutable_disks()->set_encrypted(true);
+      }
     }
     inherited_ =
         plan_.copy ? plan_.copy->records.cluster.security().order().disks() : security.disks();
@@ -413,7 +422,10 @@ class Planner {
     if (oldest) SP_RETURN_IF_ERROR(env::CheckEtcdCanJoin(*oldest));
     SP_ASSIGN_OR_RETURN(const HostListAnswer hosts, admin->Ask(HostListRequest()));
     SP_RETURN_IF_ERROR(PlanReturn(layout_, *admin, hosts, *metadata, options_, plan_));
-    if (plan_.keeps_place) return CheckReachesCluster(*admin, needs_etcd);
+    if (plan_.keeps_place) {
+      SP_RETURN_IF_ERROR(CheckHaveJournals(plan_, plan_.disk_ids));
+      return CheckReachesCluster(*admin, needs_etcd);
+    }
     SP_RETURN_IF_ERROR(CheckForceHasUse());
     SP_RETURN_IF_ERROR(DropFormerIds(*admin, plan_));
     std::ranges::transform(plan_.disks, plan_.enroll.mutable_disks()->begin(), &HostDisk::id);
@@ -446,7 +458,7 @@ class Planner {
         plan_.lost_disks.push_back(disk);
     }
     SP_RETURN_IF_ERROR(CheckMayFormat(*admin, plan_, answer->enrollment(), options_.erase));
-    SP_RETURN_IF_ERROR(CheckHaveJournals(plan_, answer->enrollment()));
+    SP_RETURN_IF_ERROR(CheckHaveJournals(plan_, answer->enrollment().disks()));
     return TakeEnrollment(answer->enrollment(), options_.erase, plan_);
   }
 

@@ -139,6 +139,16 @@ absl::StatusOr<HostListAnswer> NewerHosts(rpc::AdminClient& admin, const HostLis
   DriveCopy copy;
   const bool is_later = ReadDriveCopy(paths, keys, plan.config.cluster, copy).ok() &&
                         copy.records.cluster.generation() > restored.generation();
+  // Metadata would take that state, and then refuse to run with a secret that it calls retired.
+  const SecretRotation& rotation = copy.records.cluster.security().order().rotation();
+  if (is_later && rotation.phase() != SecretRotation::ADD &&
+      embed::KeysOf(plan.config.cluster).back().number < rotation.number()) {
+    return remedy::Advise(
+        absl::FailedPreconditionError(
+            "these drives know a later secret than the restored metadata"),
+        "run '{command}' where the rebuild began, and begin again here with '{command}'",
+        {"storpoolctl cluster leave force", "storpoolctl cluster rebuild disks PATH"});
+  }
   if (is_later) return HostsOfRecords(copy.records, plan);
   SP_RETURN_IF_ERROR(DropFormerIds(admin, plan));
   return restored;

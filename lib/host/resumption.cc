@@ -11,6 +11,7 @@
 #include "absl/time/time.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/base/reasons.h"
 #include "lib/base/size.h"
 #include "lib/remedy/refusal.h"
 
@@ -82,12 +83,18 @@ class Resumption {
     return absl::OkStatus();
   }
 
-  // A node with a locked disk does not report.
-  absl::Status CheckNoneStaysLocked() const {
+  // A node does not report while one of its disks lacks its key or journal.
+  absl::Status CheckNoDiskStaysClosed() const {
+    if (admin_.Now() - began_ < kNodeWait) return absl::OkStatus();
+    SP_ASSIGN_OR_RETURN(const DiskListAnswer list, admin_.Ask(DiskListRequest()));
+    std::set<std::string> closed;
+    for (const DiskInfo& info : list.disks()) {
+      if (HasObject(info.disk().state_cause(), kinds::kJournal))
+        closed.insert(absl::StrCat("disk ", info.disk().id()));
+    }
     for (const Finding& finding : status_.findings()) {
-      if (finding.kind() != "disk-locked" || IsLost(finding.host()) ||
-          admin_.Now() - began_ < kNodeWait)
-        continue;
+      const bool is_closed = finding.kind() == "disk-locked" || closed.contains(finding.subject());
+      if (!is_closed || IsLost(finding.host())) continue;
       remedy::Remedies remedies = finding.remedies();
       std::string text = "metadata waits for a disk that may have newer state: " + finding.text();
       for (const remedy::Remedy& one : remedies)
@@ -122,7 +129,7 @@ class Resumption {
   Awaited EndRestore() {
     SP_RETURN_IF_ERROR(Look());
     if (!IsRestoring(status_)) return "";
-    SP_RETURN_IF_ERROR(CheckNoneStaysLocked());
+    SP_RETURN_IF_ERROR(CheckNoDiskStaysClosed());
     std::vector<std::string> absent;
     for (const HostInfo& info : hosts_.hosts()) {
       if (!IsLost(info.host().name())) {

@@ -33,6 +33,15 @@ absl::StatusOr<std::string> RunTool(const std::string& command) {
   return absl::FailedPreconditionError(absl::StrCat("'", command, "' failed: ", result.output));
 }
 
+// Most hosts run no bridge, and some lack its unit.
+absl::Status ControlBridge(const std::string& verb) {
+  if (!RunTool("systemctl is-active storpool_bridge").ok() &&
+      !RunTool("systemctl is-enabled storpool_bridge").ok()) {
+    return absl::OkStatus();
+  }
+  return RunTool(absl::StrCat("systemctl ", verb, " storpool_bridge")).status();
+}
+
 // The node's unit with its drop-ins, as options of systemd-run, without what starts and stops it.
 std::vector<std::string> PropertiesOfNodeUnit() {
   constexpr std::array<std::string_view, 7> kLeftOut = {
@@ -90,8 +99,8 @@ class SystemdDaemons final : public HostDaemons {
     SP_RETURN_IF_ERROR(RunTool("sync /etc/systemd/system/multi-user.target.wants").status());
     const bool were_stopped = !RunTool("systemctl is-active storpool_client").ok();
     const absl::Status started = RunTool("systemctl start " + units).status();
-    // They were stopped for new settings, which a bridge needs too. Most hosts have none.
-    if (were_stopped) RunTool("systemctl try-restart --no-block storpool_bridge").IgnoreError();
+    // They were stopped for new settings, which a bridge needs too.
+    if (were_stopped) SP_RETURN_IF_ERROR(ControlBridge("try-restart --no-block"));
     SP_RETURN_IF_ERROR(Check());
     return started;
   }
@@ -123,7 +132,7 @@ absl::Status StopSystemdDaemons() {
 }
 
 absl::Status DisableSystemdDaemons() {
-  RunTool("systemctl disable --now storpool_bridge").IgnoreError();  // Most hosts have none.
+  SP_RETURN_IF_ERROR(ControlBridge("disable --now"));
   return RunTool(absl::StrCat("systemctl disable --now ", kAllUnits)).status();
 }
 

@@ -43,6 +43,11 @@ void DescribeHistories(ChainTable& chains, bool layers, Register& hello) {
   if (latest.id() != 0) *hello.mutable_history() = std::move(latest);
 }
 
+bool ChangesDisks(const FromMetadata& message) {
+  return message.has_names() || message.has_opened() || message.has_raise() || message.has_drop() ||
+         message.has_lines() || message.has_ark();
+}
+
 void KeepHistoryOnDisks(ChainTable& chains, const MetadataHistory& history) {
   if (history.id() == 0) return;
   for (DiskHost* disk : chains.disks()) {

@@ -12,6 +12,8 @@ class ChainTable;
 
 // Says which histories the disks have followed, and with `layers` what they have left of lineages.
 void DescribeHistories(ChainTable& chains, bool layers, Register& hello);
+// Whether it is an order that metadata gives only outside restore mode, and that a disk stores.
+bool ChangesDisks(const FromMetadata& message);
 void KeepHistoryOnDisks(ChainTable& chains, const MetadataHistory& history);
 
 }  // namespace storpool::node

@@ -245,8 +245,10 @@ void Drives::Decrypt(size_t place, env::DiskCiphers ciphers) {
   Identify(place);
 }
 
-bool Drives::has_locked() const {
-  return std::ranges::any_of(drives_, [](const Drive& drive) { return drive.locked.has_value(); });
+bool Drives::holds_up_restore() const {
+  return has_waiting() || std::ranges::any_of(drives_, [](const Drive& drive) {
+           return drive.unopened && HasObject(drive.unopened->cause(), kinds::kJournal);
+         });
 }
 
 bool Drives::has_waiting() const {

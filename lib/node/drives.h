@@ -81,10 +81,11 @@ class Drives {
     return unopened ? &*unopened : nullptr;
   }
   void ForgetUnopened(DiskId disk);
-  bool has_locked() const;
   // It lacks its key or its journal, and opens when it gets that.
   bool waits(size_t place) const { return drives_[place].locked || drives_[place].lacks_journal; }
   bool has_waiting() const;
+  // One is out only because of its key or its journal, so it may have the newest state.
+  bool holds_up_restore() const;
   bool is_encrypted(DiskId disk) const;
   // Two of them have said that they are the same disk.
   bool has_twins() const;

@@ -211,6 +211,10 @@ void MetadataSession::OnLinkDown(const absl::Status& reason) {
 
 void MetadataSession::OnLinkMessage(const FromMetadata& message) {
   if (stopped_) return;
+  if (is_history_deferred_ && reports_.registered() && ChangesDisks(message)) {
+    is_history_deferred_ = false;
+    KeepHistory(registered_.side());
+  }
   if (message.has_refused()) {
     OnRefused(message.refused());
   } else if (message.has_registered()) {
@@ -218,7 +222,8 @@ void MetadataSession::OnLinkMessage(const FromMetadata& message) {
   } else if (!reports_.registered()) {
     return;  // of a leader that this node does not follow
   } else if (message.has_side()) {
-    KeepHistoryOnDisks(chains_, message.side().history());
+    *registered_.mutable_side() = message.side();
+    KeepHistory(message.side());
   } else if (message.has_names()) {
     OnNames(message.names());
   } else if (message.has_opened()) {
@@ -255,6 +260,12 @@ void MetadataSession::OnLinkMessage(const FromMetadata& message) {
   // Not needed here: NotLeader (the link follows it).
 }
 
+// A restore that is abandoned before it ends leaves no trace on the disks. Otherwise they would
+// stop the metadata that it was meant to replace.
+void MetadataSession::KeepHistory(const MetadataSide& side) {
+  if (!is_history_deferred_) KeepHistoryOnDisks(chains_, side.history());
+}
+
 void MetadataSession::OnRefused(const Refused& refused) {
   reports_.set_registered(false);
   beat_.Stop();
@@ -277,7 +288,8 @@ void MetadataSession::OnRegistered(const Registered& registered) {
     return register_again_.StartIn(kRegisterAgain);
   }
   term_ = registered.term();
-  KeepHistoryOnDisks(chains_, registered.side().history());
+  is_history_deferred_ = registered.restoring();
+  KeepHistory(registered.side());
   reports_.set_registered(true);
   refusal_.clear();
   says_layers_ = false;
@@ -311,7 +323,7 @@ void MetadataSession::OnRegistered(const Registered& registered) {
 
 // With that metadata takes this node for heard (R22): a disk that is not open yet may know more.
 void MetadataSession::SayLinesIfDue() {
-  if (drives_.opening() || drives_.has_locked() || !registered_.restoring()) return;
+  if (drives_.opening() || drives_.holds_up_restore() || !registered_.restoring()) return;
   registered_.clear_restoring();
   if (registered_.has_copy_above_version()) {
     ReportChainConfigs(chains_, reports_);

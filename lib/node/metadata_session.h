@@ -74,6 +74,7 @@ class MetadataSession : private control::MetadataLink::Handler {
   void OnLinkMessage(const FromMetadata& message) override;
   void OnLinkDown(const absl::Status& reason) override;
 
+  void KeepHistory(const MetadataSide& side);
   void OnRefused(const Refused& refused);
   void OnRegistered(const Registered& registered);
   void OnNames(const Names& names);
@@ -115,6 +116,7 @@ class MetadataSession : private control::MetadataLink::Handler {
   uint64_t term_ = 0;
   uint64_t beats_ = 0;
   bool stopped_ = false;
+  bool is_history_deferred_ = false;  // in restore mode
   Registered registered_;           // the last; `restoring` is cleared when the lines were reported
   uint64_t seen_version_ = 0;       // of metadata's state, the last seen
   std::set<uint32_t> gone_chains_;  // to be dropped once all lines on their table are deleted

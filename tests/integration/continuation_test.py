@@ -104,6 +104,51 @@ class ContinuationTest(unittest.TestCase):
         self.assertEqual(two.start(*words, "without", "host1", "host3")["lost"], ["host1", "host3"])
         self.assertNotIn("restoring", [one["kind"] for one in self.ctl(two, "explain")["data"]])
 
+    def test_it_waits_for_a_disk_whose_journal_is_missing(self):
+        one, two, witness = map(self.host, (1, 2, 3))
+        token = one.start("create", *self.drive("a"), *one.words)["token"]
+        two.start("join", token, *self.drive("b"), *two.words)
+        witness.start("join", token, "witness", *witness.words)
+        self.assertIn("data", self.ctl(
+            two, "disk", "add", *self.drive("hard")[1:], "journal", f"{self.folder}/flash",
+            "journalSize", "128M", "directory", two.directory))
+        self.wait_healthy(two)
+        for host in one, two, witness:
+            host.kill()
+        os.unlink(self.folder + "/flash")
+        self.enterContext(
+            two.begin("continue", "without", "host1", "host3", "directory", two.directory).stdout)
+
+        def explained():
+            return self.ctl(two, "explain").get("data", [])
+
+        release = "disk 202 remove force yes"
+        self.wait(two, "the remedy", lambda: release in str(explained()))
+        time.sleep(8)  # A restore takes 5 s at least.
+        self.assertIn("restoring", [one["kind"] for one in explained()])
+        self.assertIn("data", self.ctl(two, *release.split()))
+        self.wait(two, "the restore ends",
+                  lambda: "restoring" not in [one["kind"] for one in explained()])
+
+    def test_a_survivor_without_the_new_secret_is_told_to_apply_it(self):
+        one, two, three, four = map(self.host, (1, 2, 3, 4))
+        token = one.start("create", *self.drive("a"), *one.words)["token"]
+        for host in two, three, four:
+            host.start("join", token, *self.drive(host.name + "-drive"), *host.words)
+        self.wait_healthy(one)
+        new = self.folder + "/new"
+        self.assertIn("data", self.ctl(one, "secret", "rotate", "start", new))
+        self.assertIn("data", self.ctl(one, "secret", "apply", new))
+        for host in one, two, three:
+            host.kill()
+        output = self.enterContext(
+            one.begin("continue", "without", "host2", "host3", "directory", one.directory).stdout)
+        self.wait(one, "the note", lambda: "secret apply FILE" in one.said())
+        self.wait(one, "the finding", lambda: "host4 is down, or refused for its outdated secret"
+                  in str(self.ctl(one, "explain")))
+        self.assertIn("data", self.ctl(four, "secret", "apply", new))
+        self.assertTrue(any("host3" in line for line in output))
+
     def test_a_host_without_disks_is_told_where_metadata_has_gone(self):
         one, two, hypervisor = map(self.host, (1, 2, 3))
         token = one.start("create", *self.drive("a"), *one.words)["token"]

@@ -106,6 +106,64 @@ class RebuildClusterTest(unittest.TestCase):
             new_two.start(*first, "clusterFile", former)
         new_two.start(*first, "clusterFile", current)
 
+    def test_a_drive_without_its_journal_does_not_join(self):
+        one, two = self.host(1), self.host(2)
+        a, b, hard, flash = (f"{self.folder}/{name}" for name in ("a", "b", "hard", "flash"))
+        token = one.start("create", "disks", a, "size", "256M", *one.words)["token"]
+        two.start("join", token, "disks", b, "size", "256M", *two.words)
+        self.assertTrue(self.ctl(two, "disk", "add", hard, "size", "256M", "journal", flash,
+                                 "journalSize", "128M", "directory", two.directory))
+        time.sleep(2)  # for the copy of metadata on the disks
+        for host in one, two:
+            self.switch_off(host)
+            shutil.rmtree(host.directory)
+        os.rename(flash, flash + ".away")
+        token = one.start("rebuild", "disks", a, *one.words[2:])["token"]
+        with self.assertRaisesRegex(CommandFailed, "disk journal set"):
+            two.start("join", token, "disks", b, hard, *two.words[2:])
+
+    def test_an_abandoned_rebuild_does_not_stop_the_running_cluster(self):
+        one, two = self.host(1), self.host(2)
+        a, b = self.folder + "/a", self.folder + "/b"
+        token = one.start("create", "disks", a, "size", "256M", *one.words)["token"]
+        two.start("join", token, "disks", b, "size", "256M", *two.words)
+        self.wait_healthy(one)
+        time.sleep(2)  # for the copy of metadata on the disks
+        for host in one, two:
+            self.switch_off(host)
+        shutil.rmtree(two.directory)
+        two.start("rebuild", "disks", b, *two.words[2:])
+        time.sleep(2)  # Its node registers.
+        self.switch_off(two)
+        self.assertTrue(self.ctl(two, "cluster", "leave", "force", "directory", two.directory))
+        one.start("run", "directory", one.directory)
+        two.start("join", token, "disks", b, *two.words)
+        self.wait_healthy(one)
+
+    def test_a_host_that_missed_a_rotation_cannot_begin_with_the_former_secret(self):
+        one, two, witness = map(self.host, (1, 2, 3))
+        a, b, new = (f"{self.folder}/{name}" for name in ("a", "b", "new"))
+        token = one.start("create", "disks", a, "size", "256M", *one.words)["token"]
+        two.start("join", token, "disks", b, "size", "256M", *two.words)
+        witness.start("join", token, "witness", *witness.words)
+        self.wait_healthy(two)
+        time.sleep(2)  # for the copy of metadata on the disks
+        former = shutil.copy(one.directory + "/cluster", self.folder + "/former")
+        self.switch_off(one)
+        self.assertTrue(self.ctl(two, "-B", "secret", "rotate", "start", new))
+        for host in two, witness:
+            self.assertTrue(self.ctl(host, "secret", "apply", new))
+        while not self.ctl(two, "secret", "rotate", "switch", "force", "yes"):
+            time.sleep(0.25)
+        time.sleep(2)
+        for host in two, witness:
+            self.switch_off(host)
+        for host in one, two:
+            shutil.rmtree(host.directory)
+        token = one.start("rebuild", "disks", a, "clusterFile", former, *one.words[2:])["token"]
+        with self.assertRaisesRegex(CommandFailed, "later secret.*begin again here"):
+            two.start("join", token, "disks", b, *two.words[2:])
+
     def test_it_begins_on_a_host_that_missed_a_replacement(self):
         one, two, witness = map(self.host, (1, 2, 3))
         drives = {name: f"{self.folder}/{name}" for name in "abc"}

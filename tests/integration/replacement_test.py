@@ -103,6 +103,16 @@ class ReplacementTest(unittest.TestCase):
         self.first.kill()
         self.io(four, "read -q -P 7 0 4M")
 
+    def test_the_drives_of_an_encrypted_host_are_replaced_by_encrypted_ones(self):
+        two, spare = self.host(2), self.host(4)
+        self.first.start("create", *self.drive("a"), *self.first.words)
+        self.join(two, *self.drive("b"), "encrypt")
+        self.assertTrue(self.ctl("placementGroup", "secret", "create", "addDisk", "201"))
+        self.assertTrue(self.ctl("placementGroup", "secret", "encryptedOnly", "on"))
+        self.lose(two)
+        self.join(spare, "replace", "host2", *self.drive("c"))
+        self.assertIn("secret", self.ctl("disk", "list")["202"]["placementGroups"])
+
     def test_a_drive_with_the_last_copy_is_never_formatted(self):
         two, spare = self.host(2), self.host(4)
         self.first.start("create", *self.drive("a"), *self.first.words)

@@ -49,7 +49,7 @@ HistoryFile::HistoryFile(const std::string& folder, const std::string& cluster,
   if (folder.empty()) return;
   const Digest digest = SecretKey("history " + cluster);
   const std::string name(AsText(digest).substr(0, kHistoryNameDigestBytes));
-  path_ = absl::StrCat(folder, "/metadata-history-", whose, "-", absl::BytesToHexString(name));
+  path_ = absl::StrCat(folder, "/", kHistoryFilePrefix, whose, "-", absl::BytesToHexString(name));
 }
 
 HistoryFile::~HistoryFile() {

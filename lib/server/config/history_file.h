@@ -17,6 +17,7 @@
 
 namespace storpool::server {
 
+inline constexpr char kHistoryFilePrefix[] = "metadata-history-";
 // Each node has its own, because its disks may stay with a history that its host has left.
 inline constexpr char kHistoryOfClients[] = "clients";
 inline std::string HistoryOfNode(uint32_t id) { return "node" + std::to_string(id); }
