@@ -11,6 +11,7 @@
 #include "lib/health/metadata_health.h"
 #include "lib/health/what_if.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/metadata/state/attachments/attachments.h"
 #include "lib/metadata/state/cluster/hosts.h"
 #include "lib/metadata/state/errors.h"
 
@@ -66,6 +67,22 @@ void AddMetadataObstacles(const health::Voting& after, const MetadataStatusAnswe
   }
 }
 
+// A restricted host can break its own links, so it must not be able to hold up the administrator.
+void AddCutOffGuests(const metadata::State& state, const health::Hosts& hosts,
+                     const WhatIfAnswer& after, MaintenanceStatusAnswer& answer) {
+  const auto has_guests = [&state](uint32_t client) {
+    return !metadata::AttachedVolumes(state.records(), client).empty();
+  };
+  for (const std::string& name : after.cut_off_hosts()) {
+    const HostInfo& info = hosts.at(name);
+    if (std::ranges::none_of(info.clients(), has_guests)) continue;
+    const std::string text =
+        absl::StrCat("guests on ", name,
+                     " may wait, because it does not reach all hosts that remain: see 'explain'");
+    info.host().has_restriction() ? answer.add_notes(text) : answer.add_obstacles(text);
+  }
+}
+
 }  // namespace
 
 void Admin::AddLiveObstacles(const MaintenanceStatusRequest& request,
@@ -99,7 +116,8 @@ void Admin::AddLiveObstacles(const MaintenanceStatusRequest& request,
   if (host != nullptr && host->has_enrollment() && voting.Continues()) loss.hosts = {host->name()};
   const health::Hosts hosts = health::AllHosts(view);
   const WhatIfAnswer after = health::WhatIf(view, hosts, clock_.Now()).Answer(loss);
-  if (after.survives() || after.volumes(0).already()) return;
+  if (after.survives()) return AddCutOffGuests(state(), hosts, after, answer);
+  if (after.volumes(0).already()) return;
   const auto is_trash = [](const auto& volume) { return volume.name().starts_with('*'); };
   if (std::ranges::all_of(after.volumes(), is_trash)) {
     answer.add_obstacles(absl::StrCat(

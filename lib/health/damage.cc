@@ -27,6 +27,13 @@ std::set<uint32_t> DisksWithCopy(const metadata::State& state, uint32_t chain) {
   return disks;
 }
 
+std::set<uint32_t> DisksWithCopy(const metadata::State& state, const LostBlock& block) {
+  const Table& table = *state.FindTable(state.FindLine(block.lineage())->table());
+  const ChunkIndex chunk(static_cast<uint32_t>(block.offset_bytes() / kChunkBytes));
+  return DisksWithCopy(state, table.id() << 16 | placement::Locate(LineageId(block.lineage()),
+                                                                   chunk, table.chains()));
+}
+
 // `unlisted`: the disks that have more lost blocks than they list.
 void AddUnlisted(const metadata::Leader& leader, const std::set<uint32_t>& unlisted,
                  Damage& damage) {
@@ -61,12 +68,9 @@ Damage DamageOf(const metadata::Leader& leader) {
     for (const LostBlock& block : room->scrub().lost()) {
       const Volume* volume = OwnerOf(block, state);
       if (volume == nullptr) continue;
-      const Table& table = *state.FindTable(state.FindLine(block.lineage())->table());
-      const ChunkIndex chunk(static_cast<uint32_t>(block.offset_bytes() / kChunkBytes));
-      const uint32_t index = placement::Locate(LineageId(block.lineage()), chunk, table.chains());
       const auto [entry, is_new] =
           blocks.try_emplace({volume, block.lineage(), block.offset_bytes()});
-      if (is_new) entry->second = DisksWithCopy(state, table.id() << 16 | index);
+      if (is_new) entry->second = DisksWithCopy(state, block);
       entry->second.erase(record.disk().id());
     }
   }
@@ -76,6 +80,13 @@ Damage DamageOf(const metadata::Leader& leader) {
   }
   if (!unlisted.empty()) AddUnlisted(leader, unlisted, damage);
   return damage;
+}
+
+std::set<uint32_t> AbsentMirrorsOf(const LostBlock& block, const metadata::State& state) {
+  if (OwnerOf(block, state) == nullptr) return {};
+  std::set<uint32_t> disks = DisksWithCopy(state, block);
+  std::erase_if(disks, [&](uint32_t id) { return state.FindDisk(id)->disk().state() == Disk::UP; });
+  return disks;
 }
 
 absl::Status CheckIsNotLastGoodCopy(uint32_t disk, const metadata::Leader& leader) {

@@ -14,6 +14,8 @@ namespace storpool::health {
 using Damage = std::set<std::pair<const Volume*, std::set<uint32_t>>>;
 
 Damage DamageOf(const metadata::Leader& leader);
+// The disks that have a copy of the block, and are not up.
+std::set<uint32_t> AbsentMirrorsOf(const LostBlock& block, const metadata::State& state);
 // Both are about a disk that is out. The second also refuses while the other copies are down: they
 // may have damage that this leader has not heard of.
 absl::Status CheckIsNotLastGoodCopy(uint32_t disk, const metadata::Leader& leader);

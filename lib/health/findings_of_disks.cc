@@ -9,6 +9,7 @@
 #include "lib/base/reasons.h"
 #include "lib/base/size.h"
 #include "lib/control/released_texts.h"
+#include "lib/health/damage.h"
 #include "lib/health/disk_health.h"
 #include "lib/health/findings.h"
 #include "lib/health/findings_of_journals.h"
@@ -89,19 +90,26 @@ void AddNewRoom(const Disk& disk, const DiskRoom& room, Findings& findings) {
 }
 
 // The first of a disk's lost blocks stands for all. A mirror that is away may still have it.
-void AddLostBlocks(uint32_t disk, const DiskScrub& scrub, Findings& findings) {
+void AddLostBlocks(const metadata::State& state, uint32_t disk, const DiskScrub& scrub,
+                   Findings& findings) {
   if (scrub.lost().empty()) return;
   const LostBlock& first = scrub.lost(0);
   const bool is_uncertain = first.uncertain_bytes() > 0;
-  findings
-      .Add(Finding::CRITICAL, "blocks-lost", Subject("disk", disk),
-           absl::StrCat(
-               is_uncertain ? first.uncertain_bytes() / 1024 : 4, " KiB at offset ",
-               first.offset_bytes(), " of ", first.snapshot() ? "snapshot " : "volume ",
-               first.volume(), " are damaged on disk ", disk,
-               ", and no mirror has repaired them: if no mirror is down or syncing, overwrite them",
-               first.snapshot() ? " in the volume and delete the snapshot" : "",
-               scrub.lost_size() > 1 ? absl::StrCat("; 'disk ", disk, " scrub' shows more") : ""))
+  FindingDraft draft = findings.Add(
+      Finding::CRITICAL, "blocks-lost", Subject("disk", disk),
+      absl::StrCat(
+          is_uncertain ? first.uncertain_bytes() / 1024 : 4, " KiB at offset ",
+          first.offset_bytes(), " of ", first.snapshot() ? "snapshot " : "volume ", first.volume(),
+          " are damaged on disk ", disk,
+          ", and no mirror has repaired them: if no mirror is down or syncing, overwrite them",
+          first.snapshot() ? " in the volume and delete the snapshot" : "",
+          scrub.lost_size() > 1 ? absl::StrCat("; 'disk ", disk, " scrub' shows more") : ""));
+  // A backup is older than such a copy.
+  if (const std::set<uint32_t> away = AbsentMirrorsOf(first, state); !away.empty()) {
+    draft.Remedy(absl::StrCat("first bring back disk ", absl::StrJoin(away, " or "),
+                              ", whose copy may be good"));
+  }
+  draft
       .Because(is_uncertain ? "a table of the disk's index was lost, so the newest version of "
                               "these blocks is unknown, also in snapshots; reads of them fail"
                             : "a scrub or a read found corrupt data, and no available mirror has a "
@@ -149,7 +157,7 @@ void AddScrubFindings(const metadata::State& state, const Disk& disk, const Disk
             {{"storpoolctl disk WRONG_DISK repair from RIGHT_DISK volume $0",
               difference.first().volume()}});
   }
-  AddLostBlocks(disk.id(), scrub, findings);
+  AddLostBlocks(state, disk.id(), scrub, findings);
 }
 
 void AddSignsOfAge(const metadata::State& state, const Disk& disk, const DriveHealth& health,
@@ -275,6 +283,22 @@ bool AddIntactDiskOut(const metadata::Leader& leader, const metadata::DiskRecord
   return true;
 }
 
+// The restore waits for the disks that may still open, and no drive can be replaced before it ends.
+void AddReleaseRemedy(const metadata::Leader& leader, uint32_t node, const std::string& lost,
+                      FindingDraft& draft) {
+  Steps steps;
+  for (const auto& [id, record] : leader.state().disks()) {
+    if (record.disk().node() != node || record.disk().state() == Disk::UP) continue;
+    const ErrorCause cause = ReasonOf(record, leader.state(), leader.live()).cause;
+    if (cause.reason() == reasons::kDiskLocked || HasObject(cause, kinds::kJournal))
+      steps.push_back({"storpoolctl disk $0 remove force yes", id});
+  }
+  draft.Remedy(absl::StrCat("if ", lost,
+                            ", release the node's drives that cannot open; the restore then goes "
+                            "on without the writes that only they had"),
+               steps);
+}
+
 void AddLockedDisk(const metadata::Leader& leader, const metadata::DiskRecord& record,
                    const std::string& why, Instant now, Findings& findings) {
   const Disk& disk = record.disk();
@@ -296,16 +320,8 @@ void AddLockedDisk(const metadata::Leader& leader, const metadata::DiskRecord& r
                     record.device().path().empty() ? "PATH" : record.device().path()},
                    {Do::START, {remedy::kNode}}},
                   Subject("node", disk.node()));
-  if (leader.state().cluster().restoring()) {  // No drive can be replaced yet.
-    Steps steps;
-    for (const auto& [id, other] : leader.state().disks()) {
-      if (other.disk().node() == disk.node() && leader.live().locked(other.disk()) != nullptr)
-        steps.push_back({"storpoolctl disk $0 remove force yes", id});
-    }
-    draft.Remedy("if no key is left, release the node's locked drives, so that the restore goes on",
-                 steps);
-    return;
-  }
+  if (leader.state().cluster().restoring())
+    return AddReleaseRemedy(leader, disk.node(), "no key is left", draft);
   draft.Remedy(Replacement(leader.state(), disk, "if no key is left, replace the drive"));
 }
 
@@ -362,7 +378,10 @@ void AddDiskOut(const metadata::Leader& leader, const metadata::DiskRecord& reco
                  node);
     return;
   } else if (HasObject(cause, kinds::kJournal)) {
-    return AddJournalRemedies(leader.state(), record, /*has_last_copies=*/last_copies > 0, draft);
+    const bool restores = leader.state().cluster().restoring();
+    AddJournalRemedies(leader.state(), record, /*may_format=*/last_copies == 0 && !restores, draft);
+    if (restores) AddReleaseRemedy(leader, disk.node(), "the journal is lost", draft);
+    return;
   } else {
     draft.Remedy("check the drive (cable, bay, 'dmesg'), then restart the node to test it",
                  {Do::REPAIR_HOST, {Do::RESTART, {remedy::kNode}}}, node);

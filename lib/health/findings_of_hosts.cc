@@ -79,7 +79,7 @@ void AddStepsToGrow(const metadata::State& state, const Hosts& hosts, FindingDra
 Finding HostDown(const Machines& machines, const HostInfo& host, const Finding& node,
                  const Finding* secret) {
   const std::string &name = host.host().name(), subject = "host " + name;
-  if (IsOfCut(node)) {
+  if (IsOfCut(node) && secret == nullptr) {
     Finding finding = node;
     finding.set_kind("host-down");
     finding.set_subject(subject);
@@ -194,7 +194,8 @@ Findings WithDownHosts(const Machines& machines, const Hosts& hosts, const Findi
       if (added.insert(name).second)
         grouped.Append(HostDown(machines, hosts.at(name), *down[name], without_secret[name]));
       finding.set_detail_of("host " + name);
-      if (finding.kind() == "client-down" && IsOfCut(*down[name])) {
+      if (finding.kind() == "client-down" && IsOfCut(*down[name]) &&
+          without_secret[name] == nullptr) {
         finding.set_text(absl::StrCat(finding.subject(), " is cut off (host ", name, ")"));
         finding.mutable_remedies(0)->CopyFrom(down[name]->remedies(0));
       }

@@ -61,7 +61,7 @@ Finding::Remedy JournalReplacement(const metadata::DiskRecord& record, std::stri
 }
 
 void AddJournalRemedies(const metadata::State& state, const metadata::DiskRecord& record,
-                        bool has_last_copies, FindingDraft draft) {
+                        bool may_format, FindingDraft draft) {
   const uint32_t disk = record.disk().id();
   const std::string node = Subject("node", record.disk().node());
   draft
@@ -69,7 +69,7 @@ void AddJournalRemedies(const metadata::State& state, const metadata::DiskRecord
                            " (cable, bay, 'dmesg'), then restart the node to test it"),
               {Do::REPAIR_HOST, {Do::RESTART, {remedy::kNode}}}, node)
       .Remedy(JournalReplacement(record));
-  if (has_last_copies) return;
+  if (!may_format) return;
   constexpr char kAnew[] =
       "if the journal is lost, make the same hard disk a new disk with a new journal";
   if (TakesBlankDrives(record.disk().node(), state)) {

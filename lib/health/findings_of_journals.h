@@ -13,7 +13,7 @@ Finding::Remedy JournalReplacement(
     std::string text = "give the disk another journal, or record a new path of its own");
 // For a disk that is out because of its journal.
 void AddJournalRemedies(const metadata::State& state, const metadata::DiskRecord& record,
-                        bool has_last_copies, FindingDraft draft);
+                        bool may_format, FindingDraft draft);
 // Of a disk that is up.
 void AddJournalFindings(const metadata::DiskRecord& record, const DiskJournal& journal,
                         Findings& findings);

@@ -9,6 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "lib/base/size.h"
 #include "lib/health/findings.h"
+#include "lib/health/hosts.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/model/client_ids.h"
 
@@ -165,6 +166,7 @@ Findings OfRequests(const metadata::Leader& leader, const Findings& causes, Inst
     const uint64_t age_ms = report.oldest.age_ms() + silent_ms;
     if (silent_ms >= kRequestStalledMs) {
       if (model::IsLeasedClientId(id)) continue;  // Its lease ends without an operator.
+      if (IsClientCutOff(leader, client.id(), now)) continue;  // OfClients says so.
       AddSilentClient(Subject("client", id), silent_ms, findings);
     } else if (age_ms >= kRequestStalledMs) {
       AddStalledRequest(leader.state(), Subject("client", id), report.oldest, age_ms, causes,

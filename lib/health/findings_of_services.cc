@@ -28,13 +28,32 @@ std::string WhyNodeIsDown(const metadata::LiveView& live, uint32_t node) {
          "unreachable";
 }
 
+std::string NameOfLeader(const HostsView& view) {
+  const auto& daemons = view.metadata.daemons();
+  const auto leader = std::ranges::find_if(daemons, &MetadataStatusAnswer::Daemon::leads);
+  return leader == daemons.end() ? "metadata" : NameOfDaemon(*leader);
+}
+
+// A restart would cost its guests the volumes that they still have.
+void AddClientCutOff(const HostsView& view, const std::string& subject, bool is_connected,
+                     Findings& findings) {
+  const std::string there = NameOfLeader(view);
+  findings
+      .Add(
+          Finding::DEGRADED, is_connected ? "client-silent" : "client-down", subject,
+          absl::StrCat(subject,
+                       " is cut off from the metadata leader: it runs, but does not reach ", there))
+      .Because(absl::StrCat("nodes still hear it, but the link to ", there,
+                            " is broken; its guests wait as soon as their chains change"))
+      .Until("it reaches the leader again")
+      .Remedy("fix the network between them, and do not restart it; this command tests it",
+              {Do::REPAIR_NETWORK, "storpoolctl doctor"}, subject);
+}
+
 void AddNodeCutOff(const HostsView& view, uint32_t node, int64_t since, const std::string& ends,
                    Findings& findings) {
   const std::string subject = Subject("node", node);
-  const auto leader =
-      std::ranges::find_if(view.metadata.daemons(), &MetadataStatusAnswer::Daemon::leads);
-  const std::string there =
-      leader == view.metadata.daemons().end() ? "metadata" : NameOfDaemon(*leader);
+  const std::string there = NameOfLeader(view);
   findings
       .Add(Finding::DEGRADED, "node-down", subject,
            absl::StrCat(subject, " is cut off: it does not reach ", there))
@@ -241,8 +260,12 @@ Findings OfClients(const HostsView& view, const Hosts& hosts, StatusAnswer& answ
     if (!up && (!used.contains(id) || client.lease() != 0)) continue;  // A lease ends by itself.
     answer.set_clients(answer.clients() + 1);
     answer.set_clients_up(answer.clients_up() + up);
-    if (up) continue;
     const std::string subject = Subject("client", id);
+    if (used.contains(id) && client.lease() == 0 && IsClientCutOff(leader, client.id(), view.now)) {
+      AddClientCutOff(view, subject, up, findings);
+      continue;
+    }
+    if (up) continue;
     const bool may_run = !is_host_down && MayBeCutOff(leader, client.id());
     FindingDraft draft = findings.Add(
         Finding::DEGRADED, "client-down", subject,
@@ -377,7 +400,8 @@ Findings OfRestoration(const metadata::Leader& leader) {
       .Until("every known node has registered, or is forgotten");
   if (absent.empty()) {
     draft.Remedy(
-        "wait until their disks are open; unlock a locked disk, or restart its node without it",
+        "wait until their disks are open; a disk that lacks its key or its journal has its own "
+        "finding",
         {Do::WAIT});
     return findings;
   }

@@ -35,8 +35,9 @@ void AddLostSites(const HostsView& view, const Hosts& hosts, const metadata::Sit
     if (info.status() != SiteInfo::DOWN || !sites.are_named() || !sites.all().contains(site)) {
       continue;
     }
-    Steps removals;
+    Steps removals, replacements;
     for (const std::string& host : info.hosts()) {
+      replacements.append_range(StepsToReplaceHost(view.leader.state(), host));
       for (const uint32_t client : hosts.at(host).clients()) {
         const Steps detach = StepsToDetachAll(view.leader.state(), client);
         removals.insert(removals.end(), detach.begin(), detach.end());
@@ -46,9 +47,9 @@ void AddLostSites(const HostsView& view, const Hosts& hosts, const metadata::Sit
     const bool is_cut_off = std::ranges::any_of(view.metadata.daemons(), [&](const auto& daemon) {
       return sites.OfHost(daemon.host()) == site && IsCutFromLeader(view.metadata, daemon);
     });
-    findings
-        .Add(Finding::DEGRADED, "site-down", site,
-             site + (is_cut_off ? " is cut off" : " is down or cut off"))
+    FindingDraft draft = findings.Add(Finding::DEGRADED, "site-down", site,
+                                      site + (is_cut_off ? " is cut off" : " is down or cut off"));
+    draft
         .Because(
             absl::StrCat("metadata hears none of its hosts: ", absl::StrJoin(info.hosts(), ", ")))
         .Until("its hosts are back; their copies then catch up by themselves")
@@ -57,6 +58,8 @@ void AddLostSites(const HostsView& view, const Hosts& hosts, const metadata::Sit
                 is_cut_off ? Steps{Do::REPAIR_NETWORK} : Steps{Do::REPAIR_HOST, Do::REPAIR_NETWORK})
         .Remedy(kMoveGuests, {kDetachByForce})
         .Remedy("if it is permanently lost, detach its volumes and remove all its hosts", removals);
+    if (!replacements.empty())
+      draft.Remedy("join a new machine in place of each lost host", replacements);
   }
   for (const auto& [site, other] : metadata::CutOffSites(view.leader.state(), view.leader.live())) {
     findings

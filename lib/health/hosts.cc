@@ -39,7 +39,10 @@ void AddDaemonsToHosts(const HostsView& view, Hosts& hosts) {
     info.add_clients(client.id());
     // The connection of a host that has lost power stays open.
     const metadata::PeerFacts facts = live.client(client.id());
-    CountDaemon(facts.up && view.now - facts.last_heard < Duration::Millis(kEjectionMs), info);
+    const bool is_up = facts.up && view.now - facts.last_heard < Duration::Millis(kEjectionMs);
+    CountDaemon(is_up, info);
+    if (!is_up && info.nodes().empty() && IsClientCutOff(view.leader, client.id(), view.now))
+      CountDaemon(true, info);
   }
   for (const MetadataStatusAnswer::Daemon& daemon : view.metadata.daemons()) {
     HostInfo& info = hosts[HostOfDaemon(view, daemon)];
@@ -92,6 +95,21 @@ bool MayBeCutOff(const metadata::Leader& leader, uint32_t client) {
            return node.second.up() && live.node(id).up &&
                   metadata::HostOfNode(state, live, id) == host;
          });
+}
+
+bool IsClientCutOff(const metadata::Leader& leader, uint32_t client, Instant now) {
+  constexpr Duration kStillHeardFor = Duration::Seconds(6);  // by nodes, after it has died
+  constexpr Duration kReportCountsFor = Duration::Seconds(2);
+  const metadata::PeerFacts facts = leader.live().client(client);
+  Instant first_met = now;  // A new leader may not have been found yet.
+  for (const auto& [id, node] : leader.state().nodes()) {
+    const metadata::PeerFacts of_node = leader.live().node(node.id());
+    if (of_node.up) first_met = std::min(first_met, of_node.registered_at);
+  }
+  const Instant silent_since = std::max(facts.last_heard, first_met);
+  return !facts.stopped &&
+         leader.live().IsHeardByNode(
+             client, std::max(silent_since + kStillHeardFor, now - kReportCountsFor));
 }
 
 bool IsWholeHostDown(const HostInfo& info) {

@@ -28,6 +28,8 @@ bool IsWholeHostDown(const HostInfo& info);
 // Of a client that is not up: false if a node of its host is heard. A connection that was reset
 // proves nothing, because firewalls reset them too.
 bool MayBeCutOff(const metadata::Leader& leader, uint32_t client);
+// It is certain: nodes hear the client, and the leader has not for some seconds.
+bool IsClientCutOff(const metadata::Leader& leader, uint32_t client, Instant now);
 // Empty if unknown.
 std::string HostOfDaemon(const HostsView& view, const MetadataStatusAnswer::Daemon& daemon);
 

@@ -103,6 +103,12 @@ void AddRotationFinding(const metadata::State& state, const SecurityStatusAnswer
                {{"storpoolctl secret rotate $0 force yes", next}});
 }
 
+// Restored metadata accepts only its newest secret, also before all hosts have that.
+bool HasSkippedAhead(const SecurityStatusAnswer& status) {
+  return status.rotation().phase() == SecretRotation::ADD &&
+         status.secret_number() == status.rotation().number();
+}
+
 void AddLeftBehindHosts(const metadata::State& state, const SecurityStatusAnswer& status,
                         Findings& findings) {
   std::set<std::string> subjects;
@@ -127,7 +133,8 @@ void AddLeftBehindHosts(const metadata::State& state, const SecurityStatusAnswer
                 Finding::WARNING, "secret-missed", subject,
                 absl::StrCat(subject, " has missed the rotation to secret ", status.secret_number(),
                              ", and is refused until you run 'secret apply' on it"))
-            .Because("the rotation was forced without it")
+            .Because(HasSkippedAhead(status) ? "metadata was restored during the rotation"
+                                             : "the rotation was forced without it")
             .Until("it has the current cluster file, and has registered")
             .Remedy("apply the cluster file of another host; running daemons follow by themselves",
                     {"storpoolctl secret apply FILE"}, subject);
@@ -210,7 +217,9 @@ SecurityStatusAnswer SecurityStatusOf(const HostsView& view) {
     // The connection of a host that has lost power stays open.
     const bool is_up = facts.up && view.now - facts.last_heard < kSilentAfter;
     if (IsPending(facts.security, is_up, status.rotation())) add(member, host, is_up);
-    if (facts.up || std::ranges::count(security.left_behind(), member) == 0) return;
+    if (facts.up ||
+        !(HasSkippedAhead(status) || std::ranges::contains(security.left_behind(), member)))
+      return;
     if (has_current_secret(host)) return;
     SecurityStatusAnswer::Pending& left = *status.add_left_behind();
     left.set_member(member);

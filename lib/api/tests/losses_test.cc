@@ -36,6 +36,13 @@ class LossesTest : public SetupTest {
     Administer(&quorum_);
     ASSERT_TRUE(cluster.CreateVolume("v", "default", uint64_t{1} << 40).ok());
   }
+  // Host "h" has only client 70, with "v".
+  void AddHypervisor() {
+    cluster.AddClient(70, "h");
+    Settle();
+    ASSERT_TRUE(cluster.Do(Parsed<metadata::Command>("attach {volume: 'v' client: 70}")).ok());
+    cluster.Run(Duration::Seconds(1));
+  }
   template <class Request>
   static Request Parsed(const std::string& text) {
     Request request;
@@ -121,6 +128,15 @@ TEST_F(LossesTest, SoDoesOneBetweenMembersOfAnExternalEtcd) {
   EXPECT_THAT(Status().survival().except(), ElementsAre("host a"));
 }
 
+TEST_F(LossesTest, LinksThatCannotBeCheckedAreNoPromise) {
+  LayOut("---");
+  quorum_.status.set_etcd_is_own(false);
+  quorum_.status.mutable_etcd(1)->set_links_are_unknown(true);
+  health::AddOutlook(quorum_.status);
+  EXPECT_THAT(quorum_.status.outlook(),
+              testing::StartsWith("any one may be lost, if the etcd members reach each other"));
+}
+
 TEST_F(LossesTest, NoNodeOfASiteThatIsCutOffIsCalledDead) {
   LayOut("xyzy");
   health::NoteUnreached("b", {"a:7488"}, [](const std::string&) { return true; }, quorum_.status);
@@ -139,6 +155,41 @@ TEST_F(LossesTest, ASilentHostIsNotCalledDeadBeforeItsDaemonCanReport) {
   EXPECT_THAT(Status().summary(), HasSubstr("b is down or cut off"));
   cluster.Run(Duration::Seconds(12));
   EXPECT_THAT(Status().summary(), HasSubstr("node 2 is down"));
+}
+
+TEST_F(LossesTest, AClientThatNodesHearIsCutOffAndNotToBeRestarted) {
+  LayOut("---");
+  AddHypervisor();
+  cluster.node(2).heard_clients = {70};
+  cluster.client(70).mute = true;
+  cluster.Run(Duration::Seconds(12));
+  EXPECT_THAT(Status().reasons(), ElementsAre(HasSubstr("it runs, but does not reach a")));
+  EXPECT_EQ(Status().findings(0).remedies(0).steps(0).action(), RemedyStep::REPAIR_NETWORK);
+  const auto status_of_host = [this] {
+    return Call<HostListAnswer>(Parsed<HostListRequest>("name: 'h'"))->hosts(0).status();
+  };
+  EXPECT_EQ(status_of_host(), HostInfo::DEGRADED);
+  cluster.node(2).heard_clients = {};
+  cluster.Run(Duration::Seconds(2));
+  EXPECT_THAT(Status().reasons(), ElementsAre(HasSubstr("has sent no heartbeat")));
+  EXPECT_EQ(status_of_host(), HostInfo::DOWN);
+}
+
+TEST_F(LossesTest, NoNodeMayStopThatAGuestBehindABadLinkNeeds) {
+  LayOut("---");
+  AddHypervisor();
+  const auto may_stop = [this](uint32_t node) {
+    MaintenanceStatusRequest request;
+    request.set_node(node);
+    return Call<MaintenanceStatusAnswer>(request)->may_stop();
+  };
+  ASSERT_TRUE(may_stop(3));
+  ToMetadata complaint = Parsed<ToMetadata>("suspect {node: 2 silent: true}");
+  complaint.mutable_suspect()->set_address(cluster.state().FindNode(2)->address());
+  cluster.client(70).Say(complaint);
+  cluster.Run(Duration::Seconds(3));
+  EXPECT_FALSE(may_stop(3));
+  EXPECT_TRUE(may_stop(2));
 }
 
 TEST_F(LossesTest, APeerMayReconnectDuringARotation) {
@@ -304,6 +355,21 @@ TEST_F(LossesTest, ALowerReplicationKeepsTheLastGoodCopy) {
   cluster.Run(Duration::Seconds(10));
   EXPECT_EQ(cluster.leader().live().relocation_blocked(), "");
   EXPECT_EQ(whole_rows(), 0);
+}
+
+TEST_F(LossesTest, AnAbsentMirrorComesBeforeABackup) {
+  LayOut("---");
+  const uint64_t lineage = cluster.state().FindVolume("v")->lineage();
+  const auto first_remedy = [&] {
+    for (const uint32_t node : {1, 2}) ReportDamage(node, lineage);
+    const StatusAnswer status = Status();
+    const auto found = std::ranges::find(status.findings(), "blocks-lost", &Finding::kind);
+    return found == status.findings().end() ? "" : found->remedies(0).text();
+  };
+  EXPECT_THAT(first_remedy(), HasSubstr("from a backup"));
+  cluster.node(3).Kill(/*refused=*/true);
+  cluster.Run(Duration::Seconds(5));
+  EXPECT_THAT(first_remedy(), HasSubstr("first bring back disk 30"));
 }
 
 TEST_F(LossesTest, DamageInASnapshotCountsForWhatReadsIt) {

@@ -261,6 +261,10 @@ TEST_F(ClusterSitesTest, ASilentSiteIsEjectedInTheOrdinaryTime) {
   cluster.Run(Duration::Seconds(4));
   EXPECT_FALSE(cluster.state().FindNode(3)->up() || cluster.state().FindNode(4)->up());
   EXPECT_THAT(Kinds(), Contains("site-down"));
+  const StatusAnswer status = Call<StatusAnswer>(StatusRequest()).value();
+  const auto found = std::ranges::find(status.findings(), "site-down", &Finding::kind);
+  ASSERT_NE(found, status.findings().end());
+  EXPECT_THAT(found->remedies().rbegin()->commands(), Contains(HasSubstr("replace d disks")));
 }
 
 // Before the lead can be handed over.

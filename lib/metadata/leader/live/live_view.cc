@@ -41,10 +41,11 @@ std::map<std::pair<uint32_t, uint32_t>, std::string> LiveView::ClosedDisks() con
   return all;
 }
 
-bool LiveView::IsHeardByNode(uint32_t client) const {
+bool LiveView::IsHeardByNode(uint32_t client, Instant reported_since) const {
   return std::ranges::any_of(heard_clients_, [&](const auto& heard) {
     const PeerFacts* node = Find(nodes_, heard.first);
-    return node != nullptr && node->up && std::ranges::binary_search(heard.second, client);
+    return node != nullptr && node->up && node->last_heard >= reported_since &&
+           std::ranges::binary_search(heard.second, client);
   });
 }
 

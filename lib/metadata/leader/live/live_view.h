@@ -87,7 +87,7 @@ class LiveView {
   RequestReport requests(uint32_t client) const { return Get(requests_, client); }
   SlowRequests slow_requests(uint32_t client) const { return Get(slow_requests_, client); }
   // By the last heartbeats. Such a client runs and serves its guests, even if it is not up.
-  bool IsHeardByNode(uint32_t client) const;
+  bool IsHeardByNode(uint32_t client, Instant reported_since = {}) const;
   // nullptr if none was reported since this leader began.
   const DiskRoom* room(uint32_t disk) const { return Find(rooms_, disk); }
   // As its node registered it; nullptr if that was before this leader began.

@@ -114,6 +114,7 @@ class FakeNode : public FakePeer {
   bool takes_drive_orders = false;
   std::vector<DriveOrder> drive_orders;  // It answers that each is done, and does nothing.
   std::vector<DiskOpening> opening;
+  std::vector<uint32_t> heard_clients;
   std::vector<SlowDisk> slow_orders;
   PaceOrder pace;  // the last
   std::string ark_base, ark_changes;

@@ -140,6 +140,7 @@ void FakePeer::Pump() {
 }
 
 void FakeNode::FillBeat(storpool::Heartbeat& beat) {
+  beat.mutable_heard_clients()->Assign(heard_clients.begin(), heard_clients.end());
   for (const DriveOrder& order : drive_orders) beat.add_drive_answers()->set_id(order.id());
   for (const DiskHere& disk : disks) {
     DiskRoom& room = *beat.add_disks();
