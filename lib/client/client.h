@@ -8,6 +8,7 @@
 
 #include <array>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -313,6 +314,8 @@ class Client final : private control::MetadataLink::Handler,
   std::string cluster_name_;
   Traffic of_ended_;  // volumes
   Instant reported_at_;
+  std::deque<std::pair<Instant, OpenRequest>> reported_waits_;  // the last few
+  bool repeats_waits_ = false;                                  // A new leader has not heard them.
   Duration longest_stall_;  // of this reactor, since the last heartbeat
   env::Starvation starvation_{reactor_.clock(), log_};
   std::optional<Readers> readers_;

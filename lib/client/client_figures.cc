@@ -8,6 +8,8 @@
 namespace storpool::client {
 namespace {
 
+constexpr size_t kRepeatedWaitsMax = 16;
+
 OpenRequest::Wait ToMessage(Wait::Cause cause) {
   switch (cause) {
     case Wait::kResponse:
@@ -63,12 +65,21 @@ void Client::AddDelays(Delays& delays) {
   link_figures_.TakeInto(delays);
   const Duration stall = std::exchange(longest_stall_, {});
   if (stall >= control::kDelayMin) delays.add_stalls_ms(control::MillisOf(stall));
+  if (std::exchange(repeats_waits_, false)) {
+    for (const auto& [at, request] : reported_waits_) {
+      Delays::EarlierWait& earlier = *delays.add_earlier_waits();
+      earlier.set_ago_ms(control::MillisOf(reactor_.Now() - at));
+      *earlier.mutable_request() = request;
+    }
+  }
   const LongestCall longest = std::exchange(context_.longest, {});
   if (longest.took < control::kLongWait) return;
   OpenRequest& wait = *delays.add_waits();
   wait.set_volume(longest.volume.value());
   wait.set_write(longest.is_write);
   wait.set_age_ms(control::MillisOf(longest.took));
+  if (reported_waits_.size() == kRepeatedWaitsMax) reported_waits_.pop_front();
+  reported_waits_.emplace_back(reactor_.Now(), wait);
 }
 
 void Client::AddActivity(Heartbeat& heartbeat) {

@@ -156,6 +156,7 @@ void Client::OnRegistered(const Registered& message) {
   if (message.heartbeat_ms() > 0) heartbeat_every_ = Duration::Millis(message.heartbeat_ms());
   heartbeat_.StartIn(heartbeat_every_);
   link_figures_.RepeatWaits();
+  repeats_waits_ = true;
   Subscribe(followed_);
   // It may have been lost with the link.
   for (const auto& [id, attached] : volumes_) {

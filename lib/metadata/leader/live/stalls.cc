@@ -68,6 +68,7 @@ void Stalls::Heard(const Reporter& reporter, const Heartbeat& beat, const Delays
         {now, ReportedTime(disk.longest_ms())});
   }
   if (daemon.kind != Part::kClient) return;
+  if (!waits_.contains(daemon.id)) AddEarlierWaits(daemon.id, delays, now);
   const auto add_wait = [&](const OpenRequest& request) {
     const Duration length = ReportedTime(request.age_ms());
     if (length < control::kLongWait) return;
@@ -80,6 +81,21 @@ void Stalls::Heard(const Reporter& reporter, const Heartbeat& beat, const Delays
   facts.waiting = beat.oldest_request();
   facts.waiting_at = now;
   if (!beat.has_delays()) add_wait(facts.waiting);  // An older release tells no more.
+}
+
+// The fault may itself have moved the lead. Their causes were known only to the former leader.
+void Stalls::AddEarlierWaits(uint32_t client, const Delays& delays, Instant now) {
+  std::multimap<Instant, const OpenRequest*> in_order;
+  for (const Delays::EarlierWait& wait : delays.earlier_waits()) {
+    const Duration ago = Duration::Millis(wait.ago_ms());
+    if (ago < kWindow) in_order.emplace(now - ago, &wait.request());
+  }
+  for (const auto& [end, request] : in_order) {
+    Add(waits_[client], {.end = end,
+                         .length = ReportedTime(request->age_ms()),
+                         .request = *request,
+                         .is_judged = true});
+  }
 }
 
 void Stalls::JudgeWait(uint32_t client, Period& wait) const {

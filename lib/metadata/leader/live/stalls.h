@@ -78,6 +78,7 @@ class Stalls {
   };
 
   static void Add(Periods& periods, Period period);
+  void AddEarlierWaits(uint32_t client, const Delays& delays, Instant now);
   void JudgeWait(uint32_t client, Period& wait) const;
   void JudgeStall(Part part, Period& stall) const;
   void CountWaits(uint32_t client, const Periods& waits);

@@ -54,6 +54,20 @@ TEST_F(StallsTest, AMemberCanMakeAMirrorLeave) {
   EXPECT_TRUE(stalls_.recurring().at({Part::kNode, 2}).should_leave);
 }
 
+TEST_F(StallsTest, WaitsUnderAFormerLeaderCountOnce) {
+  Heartbeat beat;
+  for (const uint32_t ago_s : {13, 90, 39, 26}) {
+    Delays::EarlierWait& wait = *beat.mutable_delays()->add_earlier_waits();
+    wait.set_ago_ms(ago_s * 1000);
+    wait.mutable_request()->set_age_ms(4000);
+  }
+  for (int registration = 0; registration < 2; ++registration) {
+    FromClient(beat);
+    Pass(3);
+    EXPECT_EQ(stalls_.other_waits().at(1).times, 3u);
+  }
+}
+
 TEST_F(StallsTest, ARestrictedHostCannot) {
   is_restricted_ = true;
   LetNode2BeSilentThrice();
