@@ -282,6 +282,8 @@ Findings OfClients(const HostsView& view, const Hosts& hosts, StatusAnswer& answ
         own != daemons.end()) {
       draft.Remedy("if it still looks for the metadata from before the restore",
                    {{"storpoolctl cluster renumber metadata $0", own->address()}}, subject);
+      draft.Remedy("if the cluster was rebuilt with a new secret, join its host again",
+                   {"storpoolctl cluster leave force", "storpoolctl cluster join TOKEN"}, subject);
     }
     if (may_run) {
       draft.Remedy("if it runs, fix its network instead; this command tests it",

@@ -21,6 +21,11 @@ constexpr Duration kSilentAfter = Duration::Seconds(15);
 // down or has not reported yet: only the new secret lets it return.
 bool IsPending(const SecurityReport& report, bool is_up, const SecretRotation& rotation) {
   if (rotation.phase() == SecretRotation::RETIRE && (!is_up || report.used() == 0)) return false;
+  // A rebuild may have drawn another secret under the same number.
+  if (rotation.phase() == SecretRotation::RETIRE && report.secret_number() >= rotation.number() &&
+      report.also_accepted() == 0) {
+    return false;
+  }
   return control::CompletedPhase(report, rotation) < rotation.phase();
 }
 

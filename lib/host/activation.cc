@@ -5,6 +5,7 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/host/lost_host.h"
@@ -171,6 +172,19 @@ absl::Status Activation::SetAddress(const std::string& address) {
   request.set_name(config_.name);
   request.set_address(address);
   return admin_->Ask(request).status();
+}
+
+absl::Status Activation::EndRotation() {
+  SP_ASSIGN_OR_RETURN(const SecurityStatusAnswer status, admin_->Ask(SecurityStatusRequest()));
+  if (status.rotation().phase() == SecretRotation::NONE) return absl::OkStatus();
+  for (const SecretRotation::Phase phase : {SecretRotation::SWITCH, SecretRotation::RETIRE}) {
+    if (phase <= status.rotation().phase()) continue;
+    SecretRotateRequest request;
+    request.mutable_rotation()->set_phase(phase);
+    request.set_force(true);
+    SP_RETURN_IF_ERROR(admin_->Ask(request).status());
+  }
+  return absl::OkStatus();
 }
 
 absl::Status Activation::PlaceDisks(const Replacing& replacing) {

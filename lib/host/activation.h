@@ -42,6 +42,8 @@ class Activation {
   absl::Status SetRack(const std::string& rack);
   absl::Status SetSite(const std::string& site);
   absl::Status SetAddress(const std::string& address);
+  // For a rebuild: no host could join meanwhile, and each that joins gets the newest secret.
+  absl::Status EndRotation();
   struct Replacing {
     bool is_asked = false;  // otherwise a lost disk that is still needed just stays
     bool force = false;

@@ -155,7 +155,14 @@ class DriveChange {
   absl::Status CheckGroups() const {
     SP_ASSIGN_OR_RETURN(const auto all, admin_->Ask(PlacementGroupListRequest()));
     for (const std::string& name : options_.groups) {
-      if (std::ranges::count(all.groups(), name, &PlacementGroup::name) > 0) continue;
+      const auto group = std::ranges::find(all.groups(), name, &PlacementGroup::name);
+      if (group != all.groups().end() && group->encrypted_only() && !intake_.encrypts()) {
+        return remedy::Advise(
+            absl::InvalidArgumentError("placement group " + name + " takes only encrypted disks"),
+            "choose another group, or have new disks encrypted with '{command}'",
+            {"storpoolctl disk protection encrypt on"});
+      }
+      if (group != all.groups().end()) continue;
       return About({kinds::kPlacementGroup, name},
                    absl::NotFoundError(absl::StrCat("there is no placement group ", name,
                                                     "; 'placementGroup list' shows all")));

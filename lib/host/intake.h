@@ -36,6 +36,9 @@ class Intake {
 
   uint32_t id() const { return plan_.disk_ids.front(); }
   const HostDisk& disk() const { return plan_.disks.front(); }
+  bool encrypts() const {
+    return disk().id == id() ? disk().keys.has_value() : !plan_.config.disk_key.empty();
+  }
   bool needs_key() const { return needs_key_; }  // The host has none yet; Format creates it.
   const std::string& journal() const { return journal_; }  // that the disk is yet to get
   std::string DescribeFormatting() const;

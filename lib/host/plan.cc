@@ -431,6 +431,10 @@ class Planner {
     std::ranges::transform(plan_.disks, plan_.enroll.mutable_disks()->begin(), &HostDisk::id);
     SP_ASSIGN_OR_RETURN(const HostInfo lost,
                         PlanReplacement(*admin, hosts, options_, plan_.enroll));
+    if (!options_.replaces.empty() && !lost.has_host()) {
+      plan_.warnings.push_back("host " + options_.replaces +
+                               " was removed or replaced already, so this host replaces no other");
+    }
     SP_ASSIGN_OR_RETURN(const std::string former_address,
                         lost.has_host()
                             ? absl::StatusOr<std::string>(lost.host().enrollment().address())

@@ -191,7 +191,8 @@ absl::Status ReadFormerCluster(const HostLayout& layout, const HostSetupOptions&
     cluster.secret = embed::DrawSecret(entropy);
     cluster.secret_number = std::max(found.rotated_to, 1u) + 1;
     plan.warnings.emplace_back(
-        "the cluster gets a new secret: former cluster files stop working, and restricted hosts "
+        "the cluster gets a new secret: former cluster files stop working, users of tokens need "
+        "the new CA, other hosts without disks must leave and join again, and restricted hosts "
         "need 'host NAME rekey'; 'clusterFile FILE' keeps the former one");
   } else if (embed::KeysOf(cluster).back().number < found.rotated_to) {
     return absl::FailedPreconditionError(

@@ -265,7 +265,9 @@ class Setup {
       }
       SP_RETURN_IF_ERROR(daemons_.Start(config));
       SP_RETURN_IF_ERROR(activation.AwaitDaemons());
-      return options_.rebuilds ? activation.SetAddress(config.address) : absl::OkStatus();
+      if (!options_.rebuilds) return absl::OkStatus();
+      SP_RETURN_IF_ERROR(activation.SetAddress(config.address));
+      return activation.EndRotation();
     }));
     if (config.cluster.is_restricted()) return absl::OkStatus();
     const bool has_record = plan_.is_member || plan_.keeps_place;

@@ -153,8 +153,8 @@ class RebuildClusterTest(unittest.TestCase):
         self.assertTrue(self.ctl(two, "-B", "secret", "rotate", "start", new))
         for host in two, witness:
             self.assertTrue(self.ctl(host, "secret", "apply", new))
-        while not self.ctl(two, "secret", "rotate", "switch", "force", "yes"):
-            time.sleep(0.25)
+        for phase in "switch", "retire":
+            self.assertTrue(self.ctl(two, "-B", "secret", "rotate", phase, "force", "yes"))
         time.sleep(2)
         for host in two, witness:
             self.switch_off(host)
@@ -163,6 +163,27 @@ class RebuildClusterTest(unittest.TestCase):
         token = one.start("rebuild", "disks", a, "clusterFile", former, *one.words[2:])["token"]
         with self.assertRaisesRegex(CommandFailed, "later secret.*begin again here"):
             two.start("join", token, "disks", b, *two.words[2:])
+
+        # Without the file, the new secret has the number of the one that host2 knows.
+        self.switch_off(one)
+        shutil.rmtree(one.directory)
+        token = one.start("rebuild", "disks", a, *one.words[2:])["token"]
+        two.start("join", token, "disks", b, *two.words[2:])
+        self.assertEqual(self.ctl(one, "secret", "rotate", "status")["pending"], [])
+
+    def test_it_ends_a_rotation_that_would_keep_the_others_out(self):
+        one, two = self.host(1), self.host(2)
+        a, b = self.folder + "/a", self.folder + "/b"
+        token = one.start("create", "disks", a, "size", "256M", *one.words)["token"]
+        two.start("join", token, "disks", b, "size", "256M", *two.words)
+        self.assertTrue(self.ctl(one, "secret", "rotate", "start", self.folder + "/new"))
+        time.sleep(2)  # for the copy of metadata on the disks
+        for host in one, two:
+            self.switch_off(host)
+            shutil.rmtree(host.directory)
+        token = one.start("rebuild", "disks", a, *one.words[2:])["token"]
+        two.start("join", token, "disks", b, *two.words[2:])
+        self.wait_healthy(one)
 
     def test_it_begins_on_a_host_that_missed_a_replacement(self):
         one, two, witness = map(self.host, (1, 2, 3))

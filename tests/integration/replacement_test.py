@@ -109,6 +109,9 @@ class ReplacementTest(unittest.TestCase):
         self.join(two, *self.drive("b"), "encrypt")
         self.assertTrue(self.ctl("placementGroup", "secret", "create", "addDisk", "201"))
         self.assertTrue(self.ctl("placementGroup", "secret", "encryptedOnly", "on"))
+        self.assertIsNone(self.ctl("disk", "add", *self.drive("plain")[1:], "group", "secret",
+                                   "directory", self.first.directory))
+        self.assertFalse(os.path.exists(f"{self.folder}/plain"))
         self.lose(two)
         self.join(spare, "replace", "host2", *self.drive("c"))
         self.assertIn("secret", self.ctl("disk", "list")["202"]["placementGroups"])
