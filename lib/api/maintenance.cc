@@ -8,10 +8,12 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/api/admin.h"
+#include "lib/health/findings.h"
 #include "lib/health/metadata_health.h"
 #include "lib/health/what_if.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/attachments/attachments.h"
+#include "lib/metadata/state/chains/accepted_risks.h"
 #include "lib/metadata/state/cluster/hosts.h"
 #include "lib/metadata/state/errors.h"
 
@@ -146,7 +148,12 @@ void Admin::Call(const WhatIfRequest& request, Done<WhatIfAnswer> done) {
 
 void Admin::Call(const RiskAcceptRequest& request, Done<ChangeAnswer> done) {
   metadata::Command command;
-  *command.mutable_accept_risk() = request;
+  const auto tables = metadata::TablesAtRisk(state().records(), request);
+  const health::HostsView view = ViewOfHosts();
+  const health::Hosts hosts = health::AllHosts(view);
+  RiskAcceptRequest& accept = *command.mutable_accept_risk() = request;
+  accept.set_keeps_data(
+      tables.ok() && health::RisksOnlyWrites(health::WhatIf(view, hosts, clock_.Now()), *tables));
   Change(std::move(command), std::move(done));
 }
 

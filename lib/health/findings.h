@@ -130,6 +130,8 @@ Findings OfFaultSets(const WhatIf& what_if);
 
 // findings_of_risks.cc. It leaves out the tables of which `known` says the same.
 Findings OfRisks(const WhatIf& what_if, const Findings& known);
+// Whether the loss of a host or site would stop writes to some of them, and cost none its data.
+bool RisksOnlyWrites(const WhatIf& what_if, const std::vector<uint32_t>& tables);
 
 // findings_of_tables.cc
 Findings OfTables(const metadata::Leader& leader);

@@ -69,7 +69,11 @@ void AddAcceptance(const Risk& risk, FindingDraft& draft) {
 void AddRemediesOfRisk(const Risk& risk, const NodesByDomain& domains, bool loses_data,
                        bool is_spread, FindingDraft& draft) {
   const auto [noun, name] = risk.Owner();
-  if (!loses_data) {
+  if (!loses_data && noun == "volume" && risk.needed < kReplicationMax) {
+    // The template's minCopies also protects its other volumes.
+    draft.Remedy("keep more copies",
+                 {{"storpoolctl volume $0 update replication $1", name, risk.needed + 1}});
+  } else if (!loses_data) {
     draft.Remedy("accept writes to the copies that remain",
                  {{"storpoolctl template $0 update minCopies 1",
                    risk.own() != nullptr ? name : "TEMPLATE"}});
@@ -92,9 +96,20 @@ std::string WhoseLoss(const Risk& risk, const WhatIf::Exposure& exposed) {
   return exposed.domains.size() > 3 ? "one " + risk.kind : absl::StrJoin(exposed.domains, " or ");
 }
 
+// Whether the loss of some host or site leaves a chain of the table with fewer than `least` copies.
+bool IsExposed(const WhatIf& what_if, uint32_t table, uint32_t least) {
+  const auto in = [&](const std::map<std::string, HostNames>& domains) {
+    return !what_if
+                .ExposureOf(table, metadata::Copies::kPlanned, WithDisks(what_if, domains), least)
+                .chains.empty();
+  };
+  return in(what_if.domains().hosts) || in(what_if.domains().sites);
+}
+
 bool Accepts(const WhatIf& what_if, const Table& table, const std::string& kind) {
   const auto& planned = what_if.TopologyWith(metadata::Copies::kPlanned).tables->at(table.id());
   const AcceptedRisk accepted = metadata::AcceptedRiskOf(table, planned.needed);
+  if (accepted.keeps_data() && IsExposed(what_if, table.id(), 1)) return false;
   // Whoever accepts the loss of a host has accepted that of its site.
   return accepted.host() || (kind == "site" && accepted.site());
 }
@@ -196,6 +211,13 @@ bool AddRisk(const Risk& risk, const NodesByDomain& domains, Findings& findings)
 }
 
 }  // namespace
+
+bool RisksOnlyWrites(const WhatIf& what_if, const std::vector<uint32_t>& tables) {
+  const auto& planned = *what_if.TopologyWith(metadata::Copies::kPlanned).tables;
+  const auto stops = [&](uint32_t id) { return IsExposed(what_if, id, planned.at(id).needed); };
+  const auto loses = [&](uint32_t id) { return IsExposed(what_if, id, 1); };
+  return std::ranges::any_of(tables, stops) && std::ranges::none_of(tables, loses);
+}
 
 Findings OfRisks(const WhatIf& what_if, const Findings& known) {
   const metadata::State& state = what_if.view().leader.state();

@@ -523,6 +523,22 @@ TEST_F(LossesTest, UnknownPartsAreRefused) {
   }
 }
 
+TEST_F(LossesTest, AcceptingAStopIsNotAcceptingALoss) {
+  LayOut("xxyy");
+  ASSERT_EQ(Change<PlacementGroupUpdateRequest>("name: 'g' add_disks: [101, 201, 301]"),
+            absl::OkStatus());
+  ASSERT_EQ(Change<TemplateCreateRequest>("name: 'u' replication: 2 min_copies: 2 place_all: 'g'"),
+            absl::OkStatus());
+  ASSERT_TRUE(cluster.CreateVolume("w", "u").ok());
+  ASSERT_EQ(Change<RiskAcceptRequest>("template_name: 'u' host: true"), absl::OkStatus());
+  EXPECT_EQ(Risk(), "");
+  ASSERT_EQ(Change<PlacementGroupUpdateRequest>("name: 'g' remove_disks: 301"), absl::OkStatus());
+  cluster.Run(Duration::Seconds(60));
+  EXPECT_THAT(Risk(), HasSubstr("template u"));
+  ASSERT_EQ(Change<RiskAcceptRequest>("template_name: 'u' host: true"), absl::OkStatus());
+  EXPECT_EQ(Risk(), "");
+}
+
 TEST_F(LossesTest, ARiskIsAcceptedOnlyForThePlacementOfThatTime) {
   LayOut("---");
   EXPECT_EQ(Risk(), "");

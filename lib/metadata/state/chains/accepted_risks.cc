@@ -15,7 +15,6 @@
 #include "lib/metadata/state/volumes/volumes.h"
 
 namespace storpool::metadata {
-namespace {
 
 absl::StatusOr<std::vector<uint32_t>> TablesAtRisk(const Records& r, const RiskAcceptRequest& c) {
   if (c.template_name().empty() == c.volume().empty()) {
@@ -44,8 +43,6 @@ absl::StatusOr<std::vector<uint32_t>> TablesAtRisk(const Records& r, const RiskA
   return tables;
 }
 
-}  // namespace
-
 AcceptedRisk AcceptedRiskOf(const Table& table, uint32_t min_copies) {
   const AcceptedRisk& risk = table.accepted_risk();
   const bool holds =
@@ -67,6 +64,7 @@ absl::Status Apply(Records& r, const RiskAcceptRequest& c, Outcome& out) {
       AcceptedRisk& risk = *table.mutable_accepted_risk();
       risk.set_host(c.host());
       risk.set_site(c.site());
+      risk.set_keeps_data(c.keeps_data());
       risk.set_replication(table.replication());
       risk.set_min_copies(std::max(min_copies[id], own == nullptr ? 0 : own->min_copies()));
     }
