@@ -41,6 +41,15 @@ absl::StatusOr<HostInfo> PlanReplacement(rpc::AdminClient& admin, const HostList
   return *lost;
 }
 
+absl::Status InheritEncryption(rpc::AdminClient& admin, const std::string& lost,
+                               DiskProtection& protection) {
+  SP_ASSIGN_OR_RETURN(const DiskListAnswer list, admin.Ask(DiskListRequest()));
+  for (const DiskInfo& info : list.disks()) {
+    if (info.host() == lost && info.device().encrypted()) protection.set_encrypted(true);
+  }
+  return absl::OkStatus();
+}
+
 absl::Status CheckIsSilent(const Host& lost) {
   const std::string& address = lost.enrollment().address();
   if (!server::FindUnreachable({address}).empty() || !env::IsIpAddress(env::HostOf(address)))

@@ -18,6 +18,9 @@ namespace storpool::host {
 absl::StatusOr<HostInfo> PlanReplacement(rpc::AdminClient& admin, const HostListAnswer& hosts,
                                          const HostSetupOptions& options,
                                          HostEnrollRequest& enroll);
+// New drives take the groups, and so the data, of the disks of the host that they replace.
+absl::Status InheritEncryption(rpc::AdminClient& admin, const std::string& lost,
+                               DiskProtection& protection);
 // Metadata may only be cut off from a host that it calls down.
 absl::Status CheckIsSilent(const Host& lost);
 // For a member: fails if `lost` is a host that it has not replaced.

@@ -281,14 +281,8 @@ class Planner {
     if (token_) {
       const auto admin = ConnectAsHost(layout_, config_);
       SP_ASSIGN_OR_RETURN(security, admin->Ask(SecurityStatusRequest()));
-      SP_ASSIGN_OR_RETURN(const DiskListAnswer list, admin->Ask(DiskListRequest()));
-      // New drives take the groups, and so the data, of those that they replace.
       const std::string& former = options_.replaces.empty() ? config_.name : options_.replaces;
-      if (std::ranges::any_of(list.disks(), [&former](const DiskInfo& info) {
-            return info.host() == former && info.device().encrypted();
-          })) {
-        security.mutable_disks()->set_encrypted(true);
-      }
+      SP_RETURN_IF_ERROR(InheritEncryption(*admin, former, *security.mutable_disks()));
     }
     inherited_ =
         plan_.copy ? plan_.copy->records.cluster.security().order().disks() : security.disks();

@@ -1,13 +1,12 @@
-// whatIf, the line that says what the cluster survives, and accepted risks. tests/sim compares the
-// answers with real losses.
+// whatIf, and the line that says what the cluster survives. tests/sim compares the answers with
+// real losses.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <string>
 #include <vector>
 
-#include "google/protobuf/text_format.h"
-#include "lib/api/testing/setup_fixture.h"
+#include "lib/api/testing/losses_fixture.h"
 #include "lib/health/voting.h"
 
 namespace storpool::api {
@@ -16,72 +15,7 @@ namespace {
 using testing::ElementsAre;
 using testing::HasSubstr;
 
-class LossesTest : public SetupTest {
- protected:
-  // Hosts a, b, c ... with two disks each, in the sites that the letters name; "-" is none. The
-  // first three run metadata. Volume "v" has the default template.
-  void LayOut(const std::string& sites) {
-    for (size_t i = 0; i < sites.size(); ++i) {
-      const std::string name(1, static_cast<char>('a' + i));
-      Join(name, 2, true, sites[i] == '-' ? "" : std::string(1, sites[i]));
-      if (i >= 3) continue;
-      MetadataStatusAnswer::EtcdMember& member = quorum_.Add(name);
-      member.set_name(name);
-      member.set_answers(true);
-      MetadataStatusAnswer::Daemon& daemon = *quorum_.status.mutable_daemons()->rbegin();
-      daemon.set_name(name);
-      daemon.set_runs(true);
-      daemon.set_leads(i == 0);
-    }
-    Administer(&quorum_);
-    ASSERT_TRUE(cluster.CreateVolume("v", "default", uint64_t{1} << 40).ok());
-  }
-  // Host "h" has only client 70, with "v".
-  void AddHypervisor() {
-    cluster.AddClient(70, "h");
-    Settle();
-    ASSERT_TRUE(cluster.Do(Parsed<metadata::Command>("attach {volume: 'v' client: 70}")).ok());
-    cluster.Run(Duration::Seconds(1));
-  }
-  template <class Request>
-  static Request Parsed(const std::string& text) {
-    Request request;
-    EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(text, &request)) << text;
-    return request;
-  }
-  template <class Request>
-  absl::Status Change(const std::string& text) {
-    const absl::Status status = Call<ChangeAnswer>(Parsed<Request>(text)).status();
-    Settle();
-    return status;
-  }
-  absl::Status Clone(const std::string& text) {
-    return Call<VolumeCreateAnswer>(Parsed<VolumeCreateRequest>(text)).status();
-  }
-  absl::StatusOr<WhatIfAnswer> WhatIf(const std::string& text) {
-    return Call<WhatIfAnswer>(Parsed<WhatIfRequest>(text));
-  }
-  StatusAnswer Status() { return Call<StatusAnswer>(StatusRequest()).value(); }
-  std::string Risk() {
-    const StatusAnswer status = Status();
-    const auto found = std::ranges::find(status.findings(), "data-at-risk", &Finding::kind);
-    return found == status.findings().end() ? "" : found->text();
-  }
-  // Both disks of the node cannot read the first block of the lineage.
-  void ReportDamage(uint32_t node, uint64_t lineage, uint32_t layer = 0) {
-    ToMetadata message;
-    for (const uint32_t disk : {100 * node + 1, 100 * node + 2}) {
-      DiskRoom& room = *message.mutable_heartbeat()->add_disks();
-      room = *cluster.leader().live().room(disk);
-      LostBlock& block = *room.mutable_scrub()->add_lost();
-      block.set_lineage(lineage);
-      block.set_layer(layer);
-    }
-    cluster.node(node).Say(message);
-  }
-
-  Quorum quorum_;
-};
+class LossesTest : public LossesFixture {};
 
 TEST_F(LossesTest, TheLineFollowsWhatIsDownAndTheSummaryNamesTheCauseFirst) {
   LayOut("---");
@@ -387,22 +321,6 @@ TEST_F(LossesTest, DamageInASnapshotCountsForWhatReadsIt) {
   EXPECT_THAT(lost, testing::UnorderedElementsAre("v", "s-v", "k"));
 }
 
-TEST_F(LossesTest, AnAcceptedRiskDoesNotCoverClonesInOtherTemplates) {
-  LayOut("---");
-  ASSERT_EQ(Change<TemplateCreateRequest>("name: 'u' replication: 1 place_all: 'default'"),
-            absl::OkStatus());
-  ASSERT_TRUE(cluster.CreateVolume("w", "u").ok());
-  ASSERT_EQ(Change<RiskAcceptRequest>("template_name: 'u' host: true"), absl::OkStatus());
-  ASSERT_TRUE(cluster.Snapshot({"w"}).ok());
-  Settle();
-  EXPECT_EQ(Risk(), "");
-  ASSERT_EQ(Clone("name: 'k' parent: 's-w' template_name: 'default'"), absl::OkStatus());
-  EXPECT_THAT(Risk(), HasSubstr("k of template default would lose data"));
-  EXPECT_THAT(Status().DebugString(), HasSubstr("storpoolctl volume k rebase"));
-  ASSERT_EQ(Change<RiskAcceptRequest>("template_name: 'default' host: true"), absl::OkStatus());
-  EXPECT_EQ(Risk(), "");
-}
-
 TEST_F(LossesTest, AnExternalEtcdMemberMayRunOnAnyHost) {
   LayOut("---");
   quorum_.status.set_etcd_is_own(false);
@@ -427,67 +345,6 @@ TEST_F(LossesTest, APlannedRestartOfEtcdIsANote) {
   quorum_.status.mutable_daemons(0)->set_restarts_member(false);
   health::AddOutlook(quorum_.status);
   EXPECT_FALSE(Status().healthy());
-}
-
-TEST_F(LossesTest, TheTrashCountsAndAnEmptyTemplateIsNoEmergency) {
-  LayOut("----");
-  ASSERT_EQ(Change<PlacementGroupUpdateRequest>("name: 'g' add_disks: 401"), absl::OkStatus());
-  ASSERT_EQ(Change<TemplateCreateRequest>(
-                "name: 'u' replication: 1 place_head: 'g' place_all: 'g' place_tail: 'g'"),
-            absl::OkStatus());
-  EXPECT_TRUE(WhatIf("hosts: 'd'")->survives());
-  EXPECT_THAT(WhatIf("hosts: 'd'")->causes(), ElementsAre(HasSubstr("template u would be down")));
-  cluster.node(4).Kill(/*refused=*/true);
-  cluster.Run(Duration::Seconds(5));
-  const StatusAnswer status = Status();
-  EXPECT_EQ(std::ranges::count(status.findings(), Finding::CRITICAL, &Finding::severity), 0);
-  EXPECT_THAT(status.reasons(), testing::Contains(HasSubstr("template u has no data")));
-  cluster.node(4).Start();
-  Settle();
-
-  metadata::Command keep;
-  keep.mutable_update_settings()->set_trash_retention_seconds(3600);
-  ASSERT_EQ(cluster.Do(keep).status(), absl::OkStatus());
-  ASSERT_TRUE(cluster.CreateVolume("w", "u").ok());
-  ASSERT_EQ(Change<VolumeDeleteRequest>("name: 'w'"), absl::OkStatus());
-  const WhatIfAnswer answer = WhatIf("hosts: 'd'").value();
-  ASSERT_EQ(answer.lose_data(), 1u);
-  EXPECT_THAT(answer.volumes(0).name(), testing::StartsWith("*"));
-  EXPECT_THAT(Status().survival().except(), ElementsAre("host d"));
-  EXPECT_EQ(Risk(), "");
-  const StatusAnswer later = Status();
-  EXPECT_EQ(std::ranges::count(later.findings(), "trash-at-risk", &Finding::kind), 1);
-  EXPECT_THAT(
-      Call<MaintenanceStatusAnswer>(Parsed<MaintenanceStatusRequest>("node: 4"))->obstacles(),
-      testing::Contains(HasSubstr("in the trash needs this node")));
-}
-
-TEST_F(LossesTest, TheRemedyOfARiskTakesNoCopyAway) {
-  LayOut("---");
-  ASSERT_EQ(Change<TemplateCreateRequest>("name: 'u' replication: 1 place_all: 'default'"),
-            absl::OkStatus());
-  ASSERT_TRUE(cluster.CreateVolume("w", "u").ok());
-  ASSERT_EQ(Change<TemplateUpdateRequest>("name: 'u' replication: 3"), absl::OkStatus());
-  const StatusAnswer status = Status();
-  const auto risk = std::ranges::find(status.findings(), "data-at-risk", &Finding::kind);
-  ASSERT_NE(risk, status.findings().end());
-  EXPECT_THAT(risk->remedies(0).commands(),
-              ElementsAre("storpoolctl template u update replication 3 propagate"));
-}
-
-TEST_F(LossesTest, TheRemedyOfAGroupInOneSiteNamesADiskOfTheOther) {
-  LayOut("xxy");
-  ASSERT_EQ(Change<PlacementGroupUpdateRequest>("name: 'g' add_disks: [101, 201]"),
-            absl::OkStatus());
-  ASSERT_EQ(Change<TemplateCreateRequest>("name: 'u' replication: 2 place_all: 'g'"),
-            absl::OkStatus());
-  ASSERT_TRUE(cluster.CreateVolume("w", "u").ok());
-  const StatusAnswer status = Status();
-  const auto risk = std::ranges::find(status.findings(), "data-at-risk", &Finding::kind);
-  ASSERT_NE(risk, status.findings().end());
-  EXPECT_THAT(risk->remedies(0).commands(),
-              ElementsAre("storpoolctl placementGroup g addDisk 301"));
-  EXPECT_EQ(risk->remedies(1).host(), "c");
 }
 
 // The leader hears neither b nor, through b, the leader of etcd.
@@ -521,47 +378,6 @@ TEST_F(LossesTest, UnknownPartsAreRefused) {
                            "links {one: 'a' other: 'z'}", "links {one: 'a' other: 'a'}"}) {
     EXPECT_FALSE(WhatIf(text).ok()) << text;
   }
-}
-
-TEST_F(LossesTest, AcceptingAStopIsNotAcceptingALoss) {
-  LayOut("xxyy");
-  ASSERT_EQ(Change<PlacementGroupUpdateRequest>("name: 'g' add_disks: [101, 201, 301]"),
-            absl::OkStatus());
-  ASSERT_EQ(Change<TemplateCreateRequest>("name: 'u' replication: 2 min_copies: 2 place_all: 'g'"),
-            absl::OkStatus());
-  ASSERT_TRUE(cluster.CreateVolume("w", "u").ok());
-  ASSERT_EQ(Change<RiskAcceptRequest>("template_name: 'u' host: true"), absl::OkStatus());
-  EXPECT_EQ(Risk(), "");
-  ASSERT_EQ(Change<PlacementGroupUpdateRequest>("name: 'g' remove_disks: 301"), absl::OkStatus());
-  cluster.Run(Duration::Seconds(60));
-  EXPECT_THAT(Risk(), HasSubstr("template u"));
-  ASSERT_EQ(Change<RiskAcceptRequest>("template_name: 'u' host: true"), absl::OkStatus());
-  EXPECT_EQ(Risk(), "");
-}
-
-TEST_F(LossesTest, ARiskIsAcceptedOnlyForThePlacementOfThatTime) {
-  LayOut("---");
-  EXPECT_EQ(Risk(), "");
-  ASSERT_EQ(Change<TemplateCreateRequest>("name: 'u' replication: 2 min_copies: 2"),
-            absl::OkStatus());
-  EXPECT_EQ(Risk(), "");  // It has no data.
-  ASSERT_TRUE(cluster.CreateVolume("w", "u").ok());
-  EXPECT_THAT(Risk(), HasSubstr("writes to template u would stop if host a or host b"));
-  ASSERT_EQ(Change<RiskAcceptRequest>("template_name: 'u' site: true"), absl::OkStatus());
-  EXPECT_NE(Risk(), "");
-  ASSERT_EQ(Change<RiskAcceptRequest>("template_name: 'u' host: true"), absl::OkStatus());
-  EXPECT_EQ(Risk(), "");
-  EXPECT_FALSE(Status().survival().any_host());
-  ASSERT_EQ(Change<TemplateUpdateRequest>("name: 'u' replication: 1 min_copies: 1 propagate: true"),
-            absl::OkStatus());
-  EXPECT_THAT(Risk(), HasSubstr("template u would lose data"));
-  EXPECT_THAT(Change<RiskAcceptRequest>("volume: 'w' host: true").message(),
-              HasSubstr("template u"));
-  ASSERT_EQ(Change<RiskAcceptRequest>("template_name: 'u' host: true"), absl::OkStatus());
-  EXPECT_EQ(Risk(), "");
-  ASSERT_EQ(Change<RiskAcceptRequest>("template_name: 'u'"), absl::OkStatus());
-  EXPECT_NE(Risk(), "");
-  EXPECT_FALSE(Change<RiskAcceptRequest>("template_name: 'none' host: true").ok());
 }
 
 }  // namespace
