@@ -39,8 +39,14 @@ void PacketProbe::Try(Instant now) {
     google::protobuf::BytesValue request, answer;
     request.mutable_value()->resize(kPacketProbeBytes);
     const auto channel = MakeChannel(address_, timeout_ * 2, key_);
-    return CallMethod(*channel, *context_, kPacketProbePath, request, answer).error_code() !=
-           grpc::StatusCode::DEADLINE_EXCEEDED;
+    const auto began = std::chrono::steady_clock::now();
+    const grpc::StatusCode code =
+        CallMethod(*channel, *context_, kPacketProbePath, request, answer).error_code();
+    // The kernel gives up a connection with unacknowledged data before the deadline.
+    const bool has_stalled =
+        code == grpc::StatusCode::UNAVAILABLE &&
+        std::chrono::steady_clock::now() - began >= std::chrono::nanoseconds(timeout_.nanos() / 2);
+    return code != grpc::StatusCode::DEADLINE_EXCEEDED && !has_stalled;
   };
   try {
     is_answered_ = std::async(std::launch::async, call);

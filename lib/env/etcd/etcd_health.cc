@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/env/etcd/etcd_links.h"
 #include "lib/env/etcd/etcd_member.h"
+#include "lib/env/etcd/peer_packets.h"
 #include "third_party/etcd/storpool/etcd.pb.h"
 
 namespace storpool::env {
@@ -109,7 +110,11 @@ void EtcdHealth::AskAll() {
 
 void EtcdHealth::ProbeAll() {
   for (Known& member : known_) {
-    if (member.peer_port) member.peer_port->Try();
+    if (!member.peer_port) continue;
+    member.peer_port->Try();
+    // Its destructor would wait for a request to a host that is off.
+    if (member.health.answers && !member.peer_port->is_blocked())
+      member.peer_packets->Try(reactor_.Now());
   }
   probe_.StartIn(kProbeEvery);
 }
@@ -198,6 +203,7 @@ void EtcdHealth::OnMemberList(const etcd::MemberListResponse& answer) {
         const std::string& url = member.peerurls(0);
         known.peer_port =
             std::make_unique<PortProbe>(reactor_, url.substr(url.rfind('/') + 1), kStatusTimeout);
+        known.peer_packets = std::make_unique<PeerPackets>(options_, url);
       }
     }
   }
@@ -210,8 +216,9 @@ std::vector<EtcdMemberHealth> EtcdHealth::members() const {
     if (!known.asked || known.has_left) continue;
     result.push_back(known.health);
     if (!known.peer_port) continue;
-    result.back().peer_port_is_blocked =
-        known.peer_port->is_blocked() || known.peer_port->loses_packets();
+    result.back().peer_port_is_blocked = known.peer_port->is_blocked() ||
+                                         known.peer_port->loses_packets() ||
+                                         known.peer_packets->are_lost();
     result.back().round_trip = known.peer_port->round_trip();
   }
   return result;

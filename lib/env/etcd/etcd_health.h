@@ -26,6 +26,7 @@ class StatusResponse;
 namespace storpool::env {
 
 class EtcdLinks;
+class PeerPackets;
 struct EtcdMember;
 
 struct EtcdMemberHealth {
@@ -84,6 +85,7 @@ class EtcdHealth {
     // Once its address is known. Followers do not talk to each other, so nothing else shows that
     // they could not elect a leader.
     std::unique_ptr<PortProbe> peer_port;
+    std::unique_ptr<PeerPackets> peer_packets;  // with `peer_port`
     EtcdProgress progress;
     bool was_apart = false;  // from most members, in the last round
   };

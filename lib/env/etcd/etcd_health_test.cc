@@ -1,7 +1,9 @@
 // Against real members, one of them killed.
 #include "lib/env/etcd/etcd_health.h"
 
+#include <arpa/inet.h>
 #include <gtest/gtest.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 #include <functional>
@@ -9,7 +11,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/env/etcd/etcd_links.h"
+#include "lib/env/etcd/peer_packets.h"
 #include "lib/env/etcd/testing/etcd_cluster.h"
+#include "lib/env/posix/descriptor.h"
 #include "lib/env/posix/posix_reactor.h"
 
 namespace storpool::env {
@@ -69,6 +73,31 @@ TEST_F(EtcdHealthTest, SaysWhoIsAwayAndWhoHasNoMajority) {
   cluster_->Stop(2);
   ASSERT_TRUE(Becomes([&] { return Count(&EtcdMemberHealth::lacks_leader) == 1; }));
   EXPECT_TRUE(health_->members()[0].lacks_leader);
+}
+
+TEST(PeerPacketsTest, SilenceCountsAndARefusalDoesNot) {
+  const auto bound = [](const Descriptor& socket) {
+    sockaddr_in address = {};
+    address.sin_family = AF_INET;
+    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    socklen_t size = sizeof address;
+    EXPECT_EQ(bind(socket.fd(), reinterpret_cast<sockaddr*>(&address), size), 0);
+    EXPECT_EQ(getsockname(socket.fd(), reinterpret_cast<sockaddr*>(&address), &size), 0);
+    return absl::StrCat("http://127.0.0.1:", ntohs(address.sin_port));
+  };
+  const Descriptor open(socket(AF_INET, SOCK_STREAM, 0)), closed(socket(AF_INET, SOCK_STREAM, 0));
+  PeerPackets silent({}, bound(open)), refused({}, bound(closed));
+  ASSERT_EQ(listen(open.fd(), 8), 0);
+  PosixReactor reactor;
+  Instant now;
+  for (int i = 0; i < 300 && !silent.are_lost(); ++i) {
+    now = now + Duration::Seconds(10);
+    silent.Try(now);
+    refused.Try(now);
+    reactor.RunUntil([] { return false; }, Duration::Millis(100));
+  }
+  EXPECT_TRUE(silent.are_lost());
+  EXPECT_FALSE(refused.are_lost());
 }
 
 TEST(EtcdLinksTest, OnlyPeersWithAConnectionCount) {
