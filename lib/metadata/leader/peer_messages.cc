@@ -48,10 +48,10 @@ void Leader::OnLinkMessage(control::Peer* link, const ToMetadata& message) {
   if (message.has_visit()) return registration_.OnVisit(*state, message.visit());
   if (!state->registered) return;  // nothing else is heard before
   if (state->kind == PeerKind::kNode) {
-    live_.FactsOfNode(state->id).last_heard = reactor_.Now();
+    live_.FactsOfNode(state->id).Hear(reactor_.Now());
     ejection_.OnHeard(state->id);
   } else {
-    live_.FactsOfClient(state->id).last_heard = reactor_.Now();
+    live_.FactsOfClient(state->id).Hear(reactor_.Now());
   }
   switch (message.message_case()) {
     case ToMetadata::kHeartbeat:

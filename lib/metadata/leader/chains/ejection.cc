@@ -13,6 +13,9 @@ namespace {
 // with another disk. Reports of that are still arriving afterwards.
 constexpr Duration kGraceAfterRegistration = Duration::Seconds(2);
 
+// Attempts to connect that began while a peer was cut off from everybody fail until then.
+constexpr Duration kGraceAfterSilence = Duration::Millis(2500);
+
 // Otherwise the node itself is down, starting or stopping.
 bool BlamesLink(const Suspect& message, const PeerFacts& node, Duration heartbeat, Instant now) {
   if (!node.up || node.stopped || now - node.last_heard >= heartbeat * 2) return false;
@@ -60,6 +63,11 @@ void Ejection::OnSuspect(const PeerState& peer, const Suspect& message) {
   const bool is_known = is_node && about->second.up() && links.AreApart(peer.id, node);
   if (!is_known && !BlamesLink(message, context_.live.node(node), context_.options.heartbeat, now))
     return;
+  const PeerFacts own = is_node ? context_.live.node(peer.id) : context_.live.client(peer.id);
+  if (!is_known && message.silent() && own.back_at != Instant() &&
+      now - own.back_at < kGraceAfterSilence) {
+    return;
+  }
   const bool news = is_node ? links.NodeComplains(peer.id, node, now, message.error())
                             : links.ClientComplains(peer.id, node, now, message.error());
   if (!news) return;

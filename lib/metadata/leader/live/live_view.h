@@ -33,6 +33,7 @@ struct PeerFacts {
   bool is_restricted = false;  // of a client: it has registered without the cluster secret
   Instant last_heard;
   Instant registered_at;
+  Instant back_at;               // when it was last heard after a silence
   Instant down_since;            // of a client that was up and is not any more
   int64_t up_since_seconds = 0;  // since 1970
   std::string version;
@@ -49,6 +50,11 @@ struct PeerFacts {
   // Of a node, as in its last heartbeat; none if its release does not say.
   std::optional<uint64_t> heard_nodes;
   std::set<std::string> unreached_daemons;  // their addresses
+
+  void Hear(Instant now) {
+    if (last_heard != Instant() && now - last_heard >= Duration::Seconds(2)) back_at = now;
+    last_heard = now;
+  }
 };
 
 // From a client's registration or last heartbeat.

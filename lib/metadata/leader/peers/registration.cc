@@ -187,7 +187,8 @@ void Registration::Welcome(PeerState& peer) {
   context_.live.SetUp(facts, true);
   facts.stopped = false;
   facts.unreached_daemons.clear();
-  facts.registered_at = facts.last_heard = context_.Now();
+  facts.registered_at = context_.Now();
+  facts.Hear(facts.registered_at);
   facts.up_since_seconds = context_.reactor.clock().WallSeconds();
   facts.version = peer.hello.version();
   facts.host = peer.hello.host();

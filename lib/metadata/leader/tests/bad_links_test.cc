@@ -259,6 +259,20 @@ TEST_F(PartedTest, ANodeThatIsStartingOrSilentIsNotOneWithABadLink) {
   EXPECT_EQ(cluster.FullyServing(3), 64u);
 }
 
+TEST_F(PartedTest, AClientThatWasJustCutOffItselfBlamesNoLink) {
+  cluster.Standard();
+  FakeClient& client = cluster.AddClient(1);
+  cluster.Run(Duration::Seconds(1));
+  client.mute = true;
+  cluster.Run(Duration::Seconds(7));
+  client.mute = false;
+  Complain(client, 2);
+  cluster.Run(Duration::Seconds(3));
+  EXPECT_TRUE(cluster.leader().live().bad_links().clients().empty());
+  Complain(client, 2);
+  EXPECT_FALSE(cluster.leader().live().bad_links().clients().empty());
+}
+
 TEST_F(PartedTest, ErrorsCountUnlessTheNodeHasJustRestarted) {
   cluster.Standard();
   cluster.node(2).Kill(/*refused=*/true);
