@@ -222,7 +222,9 @@ class Continuation {
     SP_ASSIGN_OR_RETURN(const Survivors now,
                         FindSurvivors(copy_.records, config_.name, answering_, {}));
     std::erase_if(lost, [&](const auto& name) { return std::ranges::count(now.lost, name) == 0; });
-    is_confirmed_ = options_.without.empty() && !lost.empty();
+    // Once the restore has ended, such a host may have been back meanwhile.
+    is_confirmed_ = options_.without.empty() && !lost.empty() &&
+                    (is_staged_ || copy_.records.cluster.restoring());
     lost.insert(options_.without.begin(), options_.without.end());
     SP_ASSIGN_OR_RETURN(survivors_, FindSurvivors(copy_.records, config_.name, answering_,
                                                   {lost.begin(), lost.end()}));

@@ -119,6 +119,18 @@ absl::Status CheckMayFormat(rpc::AdminClient& admin, const HostPlan& plan,
   return absl::OkStatus();
 }
 
+absl::Status CheckHaveSpace(rpc::AdminClient& admin, const HostPlan& plan,
+                            absl::Span<const uint32_t> ids) {
+  if (plan.lost_disks.empty()) return absl::OkStatus();
+  uint64_t bytes = 0;
+  for (const auto& [drive, id] : std::views::zip(plan.disks, ids)) {
+    if (drive.id != id)
+      bytes += std::max(drive.create_bytes, drive.verdict.contents.place.size_bytes);
+  }
+  SP_ASSIGN_OR_RETURN(const DiskListAnswer list, admin.Ask(DiskListRequest()));
+  return CheckRebuildFits(admin, list, plan.lost_disks, bytes);
+}
+
 absl::Status CheckHaveJournals(const HostPlan& plan, absl::Span<const uint32_t> ids) {
   for (const auto& [drive, id] : std::views::zip(plan.disks, ids)) {
     if (drive.id != id) continue;

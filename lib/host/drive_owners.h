@@ -24,6 +24,10 @@ absl::Status DropFormerIds(rpc::AdminClient& admin, HostPlan& plan);
 absl::Status CheckMayFormat(rpc::AdminClient& admin, const HostPlan& plan,
                             const Host::Enrollment& enrollment, bool erase, uint32_t replaced = 0);
 
+// The new ones must have space for the copies of the disks that the plan forgets.
+absl::Status CheckHaveSpace(rpc::AdminClient& admin, const HostPlan& plan,
+                            absl::Span<const uint32_t> ids);
+
 // For those that keep their ids: a disk without its journal would never come up.
 absl::Status CheckHaveJournals(const HostPlan& plan, absl::Span<const uint32_t> ids);
 

@@ -456,6 +456,7 @@ class Planner {
         plan_.lost_disks.push_back(disk);
     }
     SP_RETURN_IF_ERROR(CheckMayFormat(*admin, plan_, answer->enrollment(), options_.erase));
+    SP_RETURN_IF_ERROR(CheckHaveSpace(*admin, plan_, answer->enrollment().disks()));
     SP_RETURN_IF_ERROR(CheckHaveJournals(plan_, answer->enrollment().disks()));
     return TakeEnrollment(answer->enrollment(), options_.erase, plan_);
   }

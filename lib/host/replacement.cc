@@ -51,7 +51,62 @@ absl::Status OfDisk(uint32_t id, const std::string& text) {
                absl::FailedPreconditionError(absl::StrCat("disk ", id, " ", text)));
 }
 
+absl::Status CheckDataFits(rpc::AdminClient& admin, const DiskListAnswer& list, const DiskInfo& old,
+                           uint64_t stored_bytes, uint64_t drive_bytes) {
+  SP_ASSIGN_OR_RETURN(const VolumeStatusAnswer status, admin.Ask(VolumeStatusRequest()));
+  if (status.volumes().empty()) return absl::OkStatus();
+  const uint32_t copies_min =
+      std::ranges::min(status.volumes(), {}, &VolumeStatus::replication).replication();
+  std::set<uint32_t> nodes;
+  for (const DiskInfo& info : list.disks()) {
+    if (SharesGroup(info, old)) nodes.insert(info.disk().node());
+  }
+  const bool has_spare_node = nodes.size() > copies_min;
+  const uint64_t usable_bytes = chunkstore::UsableSize(drive_bytes).value_or(0);
+  uint64_t space_bytes = SpaceForMoves(usable_bytes, usable_bytes);
+  for (const DiskInfo& info : list.disks()) {
+    const Disk& disk = info.disk();
+    const bool is_unplaced = info.placement_groups().empty();  // such as the new one
+    if (disk.id() == old.disk().id() || disk.soft_eject() != Disk::SOFT_EJECT_OFF) continue;
+    if (is_unplaced ||
+        (SharesGroup(info, old) && (has_spare_node || disk.node() == old.disk().node()))) {
+      space_bytes += SpaceForMoves(info.usable_bytes(), info.free_bytes());
+    }
+  }
+  if (stored_bytes <= space_bytes) return absl::OkStatus();
+  return About({kinds::kDisk, old.disk().id()},
+               absl::ResourceExhaustedError(absl::StrCat(
+                   "disk ", old.disk().id(), IsUp(old) ? " holds " : " held about ",
+                   FormatSize(stored_bytes), ", but the disks that can take it have space for ",
+                   FormatSize(space_bytes), "; choose a larger drive, or add another one first")));
+}
+
+// A disk that is out reports nothing, but its chains are as large as those of its group.
+uint64_t EstimateStoredBytes(const DiskListAnswer& list, const DiskInfo& old) {
+  uint64_t bytes = 0, chains = 0;
+  for (const DiskInfo& info : list.disks()) {
+    if (!IsUp(info) || !SharesGroup(info, old)) continue;
+    bytes += info.stored_bytes();
+    chains += info.chains();
+  }
+  return chains == 0 ? 0 : bytes / chains * old.chains();
+}
+
 }  // namespace
+
+absl::Status CheckRebuildFits(rpc::AdminClient& admin, const DiskListAnswer& list,
+                              const std::vector<uint32_t>& lost, uint64_t drive_bytes) {
+  uint64_t stored_bytes = 0, size_bytes = 0;
+  const DiskInfo* first = nullptr;
+  for (const DiskInfo& info : list.disks()) {
+    if (!std::ranges::contains(lost, info.disk().id())) continue;
+    if (first == nullptr) first = &info;
+    stored_bytes += EstimateStoredBytes(list, info);
+    size_bytes += info.disk().size_bytes();
+  }
+  if (drive_bytes == 0 || drive_bytes >= size_bytes) return absl::OkStatus();
+  return CheckDataFits(admin, list, *first, stored_bytes, drive_bytes);
+}
 
 const DiskInfo* FindDisk(const DiskListAnswer& list, uint32_t id) {
   const auto found = std::ranges::find_if(
@@ -78,7 +133,9 @@ absl::Status Replacement::Check(const DiskListAnswer& list, uint64_t drive_bytes
     return remedy::Advise(OfDisk(id(), "is being opened by its node"), "wait for that, and {}",
                           {remedy::Do::WAIT, remedy::Do::REPEAT});
   }
-  return IsUp(old_) ? CheckCanDrain(list, drive_bytes) : CheckNothingIsLost(list);
+  if (IsUp(old_)) return CheckCanDrain(list, drive_bytes);
+  SP_RETURN_IF_ERROR(CheckNothingIsLost(list));
+  return CheckRebuildFits(admin_, list, {id()}, drive_bytes);
 }
 
 // If the current copies are lost, an older one on this disk may be the best that is left.
@@ -124,32 +181,7 @@ absl::Status Replacement::CheckCanDrain(const DiskListAnswer& list, uint64_t dri
                absl::StrCat("cannot be drained while disk ", awaited->disk().id(), " is out")),
         "first bring that back or replace it; see '{command}'", {"storpoolctl explain"});
   }
-  SP_ASSIGN_OR_RETURN(const VolumeStatusAnswer status, admin_.Ask(VolumeStatusRequest()));
-  if (status.volumes().empty()) return absl::OkStatus();
-  const uint32_t copies_min =
-      std::ranges::min(status.volumes(), {}, &VolumeStatus::replication).replication();
-  std::set<uint32_t> nodes;
-  for (const DiskInfo& info : list.disks()) {
-    if (SharesGroup(info, old_)) nodes.insert(info.disk().node());
-  }
-  const bool has_spare_node = nodes.size() > copies_min;
-  const uint64_t usable_bytes = chunkstore::UsableSize(drive_bytes).value_or(0);
-  uint64_t space_bytes = SpaceForMoves(usable_bytes, usable_bytes);
-  for (const DiskInfo& info : list.disks()) {
-    const Disk& disk = info.disk();
-    const bool is_unplaced = info.placement_groups().empty();  // such as the new one
-    if (disk.id() == id() || disk.soft_eject() != Disk::SOFT_EJECT_OFF) continue;
-    if (is_unplaced ||
-        (SharesGroup(info, old_) && (has_spare_node || disk.node() == old_.disk().node()))) {
-      space_bytes += SpaceForMoves(info.usable_bytes(), info.free_bytes());
-    }
-  }
-  if (old_.stored_bytes() <= space_bytes) return absl::OkStatus();
-  return About({kinds::kDisk, id()},
-               absl::ResourceExhaustedError(absl::StrCat(
-                   "disk ", id(), " holds ", FormatSize(old_.stored_bytes()),
-                   ", but the disks that can take it have space for ", FormatSize(space_bytes),
-                   "; choose a larger drive, or add another one first")));
+  return CheckDataFits(admin_, list, old_, old_.stored_bytes(), drive_bytes);
 }
 
 // Metadata refuses if a chain has no other copy up, also one that no volume shows.

@@ -37,6 +37,11 @@ const DiskInfo* FindDisk(const DiskListAnswer& list, uint32_t id);
 // The disk that is at `path` on this machine, whatever its name was.
 const DiskInfo* FindDiskAt(const DiskListAnswer& list, const std::string& path);
 
+// A rebuild of the `lost` disks would fill new drives that are too small, and writes would fail.
+// `drive_bytes` is their total size.
+absl::Status CheckRebuildFits(rpc::AdminClient& admin, const DiskListAnswer& list,
+                              const std::vector<uint32_t>& lost, uint64_t drive_bytes);
+
 class Replacement {
  public:
   // `admin` and `options` outlive it.

@@ -24,6 +24,8 @@ class StalledDrain final : public rpc::AdminClient {
       relocator->set_on(true);
       relocator->set_chains_moving(1);
     }
+    if (auto* volumes = dynamic_cast<VolumeStatusAnswer*>(&answer))
+      volumes->add_volumes()->set_replication(2);
     if (auto* status = dynamic_cast<StatusAnswer*>(&answer)) {
       Finding& finding = *status->add_findings();
       finding.set_kind("resync-stalled");
@@ -46,6 +48,22 @@ TEST(ReplacementTest, AStalledDrainSaysWhy) {
   Replacement replacement(cluster, cluster.disks.disks(0), options);
   EXPECT_FALSE(replacement.Finish(102, [] { return absl::OkStatus(); }).ok());
   EXPECT_EQ(waits_for, "a block is damaged; see 'storpoolctl explain'");
+}
+
+TEST(ReplacementTest, ADeadDiskNeedsADriveWithSpaceForItsCopies) {
+  constexpr uint64_t kGib = uint64_t{1} << 30;
+  StalledDrain cluster;
+  for (DiskInfo& info : *cluster.disks.mutable_disks()) {
+    info.add_placement_groups("default");
+    info.mutable_disk()->set_node(info.disk().id() - 100);
+    info.mutable_disk()->set_size_bytes(100 * kGib);
+  }
+  cluster.disks.mutable_disks(0)->mutable_disk()->set_state(Disk::EJECTED);
+  cluster.disks.mutable_disks(1)->set_stored_bytes(40 * kGib);
+  const ReplacementOptions options;
+  Replacement replacement(cluster, cluster.disks.disks(0), options);
+  EXPECT_TRUE(absl::IsResourceExhausted(replacement.Check(cluster.disks, 30 * kGib)));
+  EXPECT_EQ(replacement.Check(cluster.disks, 80 * kGib), absl::OkStatus());
 }
 
 }  // namespace

@@ -267,7 +267,8 @@ class Setup {
       SP_RETURN_IF_ERROR(activation.AwaitDaemons());
       if (!options_.rebuilds) return absl::OkStatus();
       SP_RETURN_IF_ERROR(activation.SetAddress(config.address));
-      return activation.EndRotation();
+      SP_ASSIGN_OR_RETURN(const bool awaits_nodes, AwaitsNodes(*ConnectAsHost(layout_, config)));
+      return awaits_nodes || !plan_.is_member ? activation.EndRotation() : absl::OkStatus();
     }));
     if (config.cluster.is_restricted()) return absl::OkStatus();
     const bool has_record = plan_.is_member || plan_.keeps_place;

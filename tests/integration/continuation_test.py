@@ -104,6 +104,24 @@ class ContinuationTest(unittest.TestCase):
         self.assertEqual(two.start(*words, "without", "host1", "host3")["lost"], ["host1", "host3"])
         self.assertNotIn("restoring", [one["kind"] for one in self.ctl(two, "explain")["data"]])
 
+    def test_a_confirmation_ends_with_the_restore(self):
+        one, two, witness = map(self.host, (1, 2, 3))
+        token = one.start("create", *self.drive("a"), *one.words)["token"]
+        two.start("join", token, *self.drive("b"), *two.words)
+        witness.start("join", token, "witness", *witness.words)
+        self.ctl(one, "placementGroup", "g", "create", "addDisk", "101")
+        self.ctl(one, "template", "t", "create", "replication", "1", "placeAll", "g")
+        self.assertIn("data", self.ctl(one, "volume", "v", "create", "size", "32M", "template", "t"))
+        self.ctl(one, "attach", "volume", "v", "client", "2")
+        self.io(two, "write -q -P 7 0 1M")
+        for host in one, two, witness:
+            host.kill()
+        words = ["continue", "directory", two.directory]
+        self.assertIn("stay down", two.start(*words, "without", "host1", "host3")["stillDown"])
+        two.kill()
+        self.assertIn("add 'without host1 host3'",
+                      self.ctl(two, "cluster", *words)["error"]["descr"])
+
     def test_it_waits_for_a_disk_whose_journal_is_missing(self):
         one, two, witness = map(self.host, (1, 2, 3))
         token = one.start("create", *self.drive("a"), *one.words)["token"]

@@ -76,6 +76,17 @@ TEST_F(ReplacementTest, AnotherNameGetsTheIdsTheSiteAndTheDrivesThatItBrings) {
   EXPECT_THAT(cluster.node(2).stop_reason, HasSubstr("host b was removed"));
 }
 
+TEST_F(ReplacementTest, ANewDiskDoesNotGetTheIdOfAForgottenOne) {
+  LoseB();
+  DiskForgetRequest forget;
+  forget.set_disk(201);
+  ASSERT_EQ(Call<ChangeAnswer>(forget).status(), absl::OkStatus());
+  cluster.Run(Duration::Seconds(5));
+  const auto answer = Call<HostEnrollAnswer>(InPlaceOf("b", "b", {0}));
+  ASSERT_EQ(answer.status(), absl::OkStatus());
+  EXPECT_THAT(answer->enrollment().disks(), ElementsAre(203));
+}
+
 TEST_F(ReplacementTest, ItEndsARemovalThatWaitsForANewHost) {
   LoseB();
   HostRemoveRequest remove;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "lib/metadata/state/chains/recovery.h"
 #include "lib/metadata/state/cluster/enrollment.h"
 #include "lib/metadata/state/cluster/hosts.h"
 #include "lib/model/cluster_level.h"
@@ -31,7 +32,7 @@ Duplicate DuplicateOf(const PeerState& peer) {
 }
 
 // Whether the id is held by a machine that `peer` has replaced under the same name, and that has
-// started again. Unlike a clone, such a machine has no disk with a chain.
+// started again. Unlike a clone, such a machine has no disk that serves a chain.
 bool HasReplacedOwner(const Context& context, const PeerState& peer) {
   const State& state = context.state;
   const Host* host = FindHost(state.records(), peer.hello.host());
@@ -47,9 +48,15 @@ bool HasReplacedOwner(const Context& context, const PeerState& peer) {
   if (!is_enrolled(&peer) || is_enrolled(owner)) return false;
   const PeerState* node = context.peers.Find(PeerKind::kNode, peer.id);
   if (node == nullptr || is_enrolled(node)) return true;
-  std::set<uint32_t> disks = DisksOfHost(state.records(), host->name());
-  std::erase_if(disks, [&](uint32_t id) { return state.FindDisk(id)->disk().state() != Disk::UP; });
-  return ChainsOnDisks(state.records(), disks).empty();
+  const std::set<uint32_t> disks = DisksOfHost(state.records(), host->name());
+  const auto serves_there = [&](const ChainMember& member) {
+    if (member.role() != CHAIN_ROLE_SERVING || !disks.contains(member.disk())) return false;
+    const Disk& disk = state.FindDisk(member.disk())->disk();
+    return disk.state() == Disk::UP && disk.store() == member.store();
+  };
+  return std::ranges::none_of(state.chains(), [&](const auto& chain) {
+    return std::ranges::any_of(LastOpened(chain.second).members(), serves_there);
+  });
 }
 
 }  // namespace

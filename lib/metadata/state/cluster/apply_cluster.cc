@@ -81,9 +81,18 @@ absl::Status CheckNode(const Records& r, const NodeJoined& c) {
   return absl::OkStatus();
 }
 
+bool HasServingCopyUp(const Records& r, const ChainRecord& chain) {
+  return std::ranges::any_of(LastOpened(chain).members(), [&r](const ChainMember& member) {
+    const DiskRecord* record = r.disks.Find(member.disk());
+    return member.role() == CHAIN_ROLE_SERVING && record != nullptr &&
+           record->disk().state() == Disk::UP && record->disk().store() == member.store();
+  });
+}
+
 // A disk that is not known, or was forgotten, is a new one (5.5g): what it has of a chain was not
 // waited for meanwhile. Only what it serves of the last opened config may still be the newest.
 // A copy from an epoch that a restore has skipped is kept aside; a member judges its own (5.5h).
+// So is one of a chain that is down, because it may be the best that is left.
 void JudgeContent(Records& r, const DiskHere& here, bool is_new, Outcome& out) {
   for (const ChainHere& held : here.chains()) {
     const ChainRecord* chain = r.chains.Find(held.chain());
@@ -94,7 +103,10 @@ void JudgeContent(Records& r, const DiskHere& here, bool is_new, Outcome& out) {
     if (serves) continue;
     const bool is_member = !is_new && FindMember(config.named(), here.id()) != nullptr &&
                            !r.formers.contains({here.id(), held.chain()});
-    if (!is_member && IsSkippedEpoch(*chain, held.epoch())) {
+    const bool may_be_last = is_new && ClusterLevel(r) >= model::kHistoriesLevel &&
+                             r.lines_on.contains(held.chain() >> 16) &&
+                             !HasServingCopyUp(r, *chain);
+    if (may_be_last || (!is_member && IsSkippedEpoch(*chain, held.epoch()))) {
       SetKeptStore(r, here.id(), held.chain(), here.store(), out);
     }
     if (!is_new) continue;

@@ -159,9 +159,16 @@ absl::Status ChooseDiskIds(const Records& r, const HostEnrollRequest& request,
     own.insert(id);
   }
   enrollment.clear_disks();
+  // Above the host's highest, because a drive that was replaced may still turn up with its id.
+  uint32_t first = enrollment.id() * kDiskIdsPerHost + 1;
+  if (r.cluster.level() >= kReplacementLevel) {
+    const uint32_t last = first + kDiskIdsPerHost - 2;
+    const auto above = taken.upper_bound(last);
+    if (above != taken.begin() && *std::prev(above) < last)
+      first = std::max(first, *std::prev(above));
+  }
   for (uint32_t id : request.disks()) {
-    if (own.erase(id) == 0)
-      id = FirstFreeId(taken, enrollment.id() * kDiskIdsPerHost + 1, kDiskIdMax);
+    if (own.erase(id) == 0) id = FirstFreeId(taken, first, kDiskIdMax);
     if (id == 0) return InsufficientResources("all disk ids are in use; forget unused disks first");
     taken.insert(id);
     enrollment.add_disks(id);
