@@ -14,6 +14,7 @@
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/chains/maintenance.h"
 #include "lib/metadata/state/chains/placing.h"
 #include "lib/metadata/state/chains/recovery.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
@@ -21,7 +22,7 @@
 namespace storpool::api {
 namespace {
 
-std::string ReasonFor(const health::TableHealth& health) {
+std::string ReasonFor(const health::TableHealth& health, uint32_t min_copies) {
   const std::string disks = absl::StrJoin(health.missing_disks, ", ");
   const std::string last = health.last_copies == 0 ? ""
                                                    : absl::StrCat("; ", health.last_copies,
@@ -39,6 +40,12 @@ std::string ReasonFor(const health::TableHealth& health) {
     return absl::StrCat("metadata hears no mirror of ", health.unheard, " chains; see 'status'");
   }
   if (health.open < health.chains) return "chains are changing members; this takes a moment";
+  const uint32_t short_chains =
+      (min_copies > 1 ? health.last_copies : 0) + (min_copies > 2 ? health.lack_one : 0);
+  if (short_chains > 0) {
+    return absl::StrCat("writes to ", short_chains, " chains wait: they have fewer than ",
+                        min_copies, " copies (minCopies) without disks ", disks);
+  }
   if (health.syncing > 0) return absl::StrCat("disks ", disks, " are resyncing", last);
   if (health.degraded > 0) {
     return absl::StrCat(health.missing_disks.size() == 1 || last.empty()
@@ -75,7 +82,9 @@ VolumeStatus StatusOf(const metadata::State& state, const Volume& volume,
     if (!health.waited_for.contains(disk)) status.add_missing_disks(disk);
   }
   for (const uint32_t disk : health.ejecting_disks) status.add_soft_ejecting_disks(disk);
-  status.set_reason(ReasonFor(of_volume.worst));
+  const bool writes_there = !volume.snapshot() && of_volume.worst_table == table.id();
+  status.set_reason(
+      ReasonFor(of_volume.worst, writes_there ? metadata::MinCopiesOf(state, volume) : 0));
   if (of_volume.worst_table != table.id()) {
     status.set_reason(
         absl::StrCat("it also reads from ",
@@ -183,7 +192,7 @@ void Admin::Call(const VolumeStatusRequest& request, Done<VolumeStatusAnswer> do
     VolumeStatus& status = *answer.add_volumes();
     status = StatusOf(state(), state().Shown(*volume), healths.Of(*volume));
     if (status.reason().empty() && metadata::HasLostRanges(state().records(), *volume, lost)) {
-      status.set_reason("some ranges were lost, and fail reads; see 'explain'");
+      status.set_reason("some ranges were lost, and fail reads until they are overwritten");
     }
     AddWork(leader_, *volume, status);
     AddKeptSource(keeping[volume->id()], status);

@@ -120,9 +120,10 @@ std::string_view TableHealth::Word() const {
 }
 
 TableHealth HealthOfTable(const Table& table, const metadata::State& state,
-                          const metadata::LiveView& live) {
+                          const metadata::LiveView& live, const std::set<uint32_t>& except) {
   TableHealth sum;
   for (const uint32_t chain : state.ChainsOfTable(table.id())) {
+    if (except.contains(chain)) continue;
     const ChainHealth one =
         HealthOf(chain, *state.FindChain(chain), table.replication(), state, live);
     ++sum.chains;

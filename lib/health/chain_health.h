@@ -32,7 +32,7 @@ bool ShouldMove(const metadata::ChainRecord& record, const metadata::State& stat
 // Why some of the chains that are to move cannot, with the relocator on; or empty.
 std::string WhyMovesWait(const metadata::State& state, const metadata::LiveView& live);
 
-// Of all chains of one table together.
+// Of the chains of one table together.
 struct TableHealth {
   uint32_t chains = 0, open = 0, degraded = 0, syncing = 0, down = 0, moving = 0;
   uint64_t syncing_bytes = 0;
@@ -53,7 +53,7 @@ struct TableHealth {
 };
 
 TableHealth HealthOfTable(const Table& table, const metadata::State& state,
-                          const metadata::LiveView& live);
+                          const metadata::LiveView& live, const std::set<uint32_t>& except = {});
 
 // "3 chains of template t are down: they wait for disks 10, 20", `which` being "of template t";
 // empty if none is.

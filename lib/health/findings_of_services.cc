@@ -46,7 +46,7 @@ void AddClientCutOff(const HostsView& view, const std::string& subject, bool is_
       .Because(absl::StrCat("nodes still hear it, but the link to ", there,
                             " is broken; its guests wait as soon as their chains change"))
       .Until("it reaches the leader again")
-      .Remedy("fix the network between them, and do not restart it; this command tests it",
+      .Remedy("leave it running, and fix the network between them; this command tests it",
               {Do::REPAIR_NETWORK, "storpoolctl doctor"}, subject);
 }
 

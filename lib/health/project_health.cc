@@ -10,6 +10,7 @@
 #include "lib/health/volume_health.h"
 #include "lib/metadata/state/access/projects.h"
 #include "lib/metadata/state/chains/maintenance.h"
+#include "lib/metadata/state/chains/recovery.h"
 #include "lib/metadata/state/volumes/lines.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/model/client_ids.h"
@@ -23,36 +24,23 @@ constexpr uint64_t kProjectStallMs = 10'000;
 // The names of volumes and snapshots, by their trouble.
 struct ProjectTroubles {
   std::set<std::string> lost_writes, down, full, too_few_copies, stalled, silent, client_down,
-      delayed, lost_blocks, unlisted_blocks, client_unreached;
+      delayed, lost_blocks, unlisted_blocks, client_unreached, lost_ranges;
   uint32_t not_up = 0;
 };
 
-struct TableForWrites {
-  bool is_full = false;
-  uint32_t least_copies = UINT32_MAX;  // of the chains that are not down
-};
-
-TableForWrites ExamineForWrites(const metadata::Leader& leader, const Table& table) {
-  const metadata::State& state = leader.state();
-  TableForWrites result;
-  for (const uint32_t disk : state.DisksOfTable(table.id())) {
-    const DiskRoom* room = SpaceOfDisk(disk, state, leader.live());
-    result.is_full = result.is_full || (room != nullptr && metadata::IsFull(*room));
-  }
-  for (const uint32_t chain : state.ChainsOfTable(table.id())) {
-    const ChainHealth one =
-        HealthOf(chain, *state.FindChain(chain), table.replication(), state, leader.live());
-    if (!one.down && one.copies > 0)
-      result.least_copies = std::min(result.least_copies, one.copies);
-  }
-  return result;
+bool HasFullDisk(const metadata::Leader& leader, uint32_t table) {
+  return std::ranges::any_of(leader.state().DisksOfTable(table), [&leader](uint32_t disk) {
+    const DiskRoom* room = SpaceOfDisk(disk, leader.state(), leader.live());
+    return room != nullptr && metadata::IsFull(*room);
+  });
 }
 
 void FindTroubledVolumes(const metadata::Leader& leader, const std::string& project, Instant now,
                          ProjectTroubles& troubles) {
   const metadata::State& state = leader.state();
   VolumeHealths healths(state, leader.live(), now);
-  std::map<uint32_t, TableForWrites> tables;
+  std::map<uint32_t, bool> is_full;  // by table
+  const std::set<uint32_t> lost_chains = metadata::ChainsWithLostRanges(state);
   std::set<uint64_t> damaged;   // lineages
   std::set<uint32_t> unlisted;  // tables on disks that have more lost blocks than they list
   for (const auto& [id, record] : state.disks()) {
@@ -67,10 +55,13 @@ void FindTroubledVolumes(const metadata::Leader& leader, const std::string& proj
   }
   for (const auto& [id, volume] : state.volumes()) {
     if (volume.project() != project || volume.deleted()) continue;
-    const TableHealth health = healths.Of(volume).all;
+    const VolumeHealth of_volume = healths.Of(volume);
+    const TableHealth& health = of_volume.all;
     troubles.not_up += health.Word() == "up" ? 0 : 1;
     if (volume.has_trash()) continue;
     if (health.down > 0) troubles.down.insert(metadata::NameOf(volume));
+    if (!lost_chains.empty() && metadata::HasLostRanges(state, volume, lost_chains))
+      troubles.lost_ranges.insert(metadata::NameOf(volume));
     for (const uint64_t lineage : metadata::LineagesRead(state, volume)) {
       if (damaged.contains(lineage)) troubles.lost_blocks.insert(metadata::NameOf(volume));
     }
@@ -79,11 +70,10 @@ void FindTroubledVolumes(const metadata::Leader& leader, const std::string& proj
     }
     const Line* line = state.FindLine(volume.lineage());
     if (volume.snapshot() || line == nullptr) continue;
-    const auto [table, is_new] = tables.try_emplace(line->table());
-    if (is_new) table->second = ExamineForWrites(leader, *state.FindTable(line->table()));
-    if (table->second.is_full) troubles.full.insert(metadata::NameOf(volume));
-    if (table->second.least_copies < metadata::MinCopiesOf(state, volume))
-      troubles.too_few_copies.insert(metadata::NameOf(volume));
+    const auto [table, is_new] = is_full.try_emplace(line->table());
+    if (is_new) table->second = HasFullDisk(leader, line->table());
+    if (table->second) troubles.full.insert(metadata::NameOf(volume));
+    if (of_volume.writes_wait) troubles.too_few_copies.insert(metadata::NameOf(volume));
   }
 }
 
@@ -161,6 +151,11 @@ void AddHealthOfProject(const metadata::Leader& leader, const std::string& proje
   if (!troubles.delayed.empty()) {
     answer.add_warnings(
         absl::StrCat("requests to ", some_of(troubles.delayed), " keep waiting for over a second"));
+  }
+  if (!troubles.lost_ranges.empty()) {  // Nobody knows when all have been overwritten.
+    answer.add_warnings(absl::StrCat("some ranges of ", some_of(troubles.lost_ranges),
+                                     " were lost: reads and partial writes fail there until they "
+                                     "are overwritten; restore from a backup"));
   }
   add("requests to ", troubles.lost_writes, " fail: acknowledged writes were lost");
   add("requests to ", troubles.down, " wait: some data has no copy that is up");

@@ -6,6 +6,8 @@
 
 #include "lib/base/limits.h"
 #include "lib/metadata/leader/live/mirror_state.h"
+#include "lib/metadata/state/chains/maintenance.h"
+#include "lib/metadata/state/chains/recovery.h"
 #include "lib/metadata/state/volumes/lines.h"
 
 namespace storpool::health {
@@ -52,17 +54,37 @@ uint32_t VolumeHealths::UnheardChains(uint32_t table) const {
   return count;
 }
 
+const VolumeHealths::OfTable& VolumeHealths::Examine(uint32_t id, uint32_t min_copies) {
+  const auto [entry, is_new] = tables_.try_emplace({id, min_copies});
+  OfTable& found = entry->second;
+  if (!is_new) return found;
+  const Table& table = *state_.FindTable(id);
+  found.all = HealthOfTable(table, state_, live_);
+  if (found.all.down + found.all.degraded > 0) {
+    for (const uint32_t chain : state_.ChainsOfTable(id)) {
+      const ChainHealth one =
+          HealthOf(chain, *state_.FindChain(chain), table.replication(), state_, live_);
+      if (one.down || (one.copies > 0 && one.copies < min_copies)) found.blocking.insert(chain);
+    }
+  }
+  found.all.unheard = UnheardChains(id);
+  if (!found.blocking.empty()) found.others = HealthOfTable(table, state_, live_, found.blocking);
+  return found;
+}
+
 VolumeHealth VolumeHealths::Of(const Volume& volume) {
   VolumeHealth health;
+  const Line* line = state_.FindLine(volume.lineage());
   for (const uint32_t table : metadata::TablesRead(state_.records(), volume)) {
-    const auto [one, is_new] = tables_.try_emplace(table);
-    if (is_new) {
-      one->second = HealthOfTable(*state_.FindTable(table), state_, live_);
-      one->second.unheard = UnheardChains(table);
-    }
-    AddTable(one->second, health.all);
-    if (health.worst_table != 0 && Severity(one->second) <= Severity(health.worst)) continue;
-    health.worst = one->second;
+    const bool writes = !volume.snapshot() && line != nullptr && line->table() == table;
+    const OfTable& found = Examine(table, writes ? metadata::MinCopiesOf(state_, volume) : 0);
+    const bool is_blocked = !found.blocking.empty() &&
+                            !metadata::SharesOn(state_.records(), volume, found.blocking).empty();
+    const TableHealth& one = found.blocking.empty() || is_blocked ? found.all : found.others;
+    health.writes_wait = health.writes_wait || (is_blocked && found.blocking.size() > one.down);
+    AddTable(one, health.all);
+    if (health.worst_table != 0 && Severity(one) <= Severity(health.worst)) continue;
+    health.worst = one;
     health.worst_table = table;
   }
   return health;

@@ -211,7 +211,7 @@ WhatIf::Outcome WhatIf::WithoutMetadata(const Loss& loss, Copies copies) const {
 std::vector<WhatIf::Outcome> WhatIf::OutcomesOf(const Loss& loss, Copies copies) const {
   const Voting voting = VotingAfter(loss, Voting(view_.metadata), copies != Copies::kHoped);
   std::vector<const Voting::Part*> leaders = voting.Leaders();
-  if (leaders.empty()) return {WithoutMetadata(loss, copies)};
+  if (leaders.empty() || state_.cluster().restoring()) return {WithoutMetadata(loss, copies)};
   const bool hands_over = state_.cluster_level() >= model::kHandoverLevel;
   const auto leads = [](const Voting::Part* part) { return part->daemon->leads(); };
   const bool is_nothing =

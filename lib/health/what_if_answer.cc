@@ -168,7 +168,9 @@ WhatIfAnswer WhatIf::Answer(const Loss& loss) const {
   if (answer.lose_data() > by_damage)
     answer.add_causes("all current copies of some data are among the lost");
   if (by_damage > 0) answer.add_causes("some blocks are damaged on all the disks that remain");
-  if (answer.stop() > 0) {
+  if (answer.stop() > 0 && state_.cluster().restoring()) {
+    answer.add_causes("until the restore of metadata ends, no chain can go on without a mirror");
+  } else if (answer.stop() > 0) {
     answer.add_causes(answer.metadata_continues()
                           ? "the current copies of some data are on hosts that are down or cut off"
                           : "without metadata, a chain cannot go on without one of its mirrors");

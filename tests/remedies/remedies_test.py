@@ -24,7 +24,7 @@ NOT_IN_PODS = {"AddBridge", "AddDiskOut", "AddFreedElsewhere", "AddGivenUp", "Ad
 ONLY_IN_TEXT = {
     # The finding about each daemon that is down has the step.
     "AddLeftBehindHosts", "AddLogSpace", "AddMissingVotes", "AddRotationFinding",
-    "AddSiteWithQuorum", "OfRestoration", "RemediesForStall",
+    "AddSiteWithQuorum", "RemediesForStall",
     # Only the operator knows the host or the directory.
     "AddHalted", "CheckNotMoved", "CheckRaise",
     # They mean something else: a guest, another program, a requirement, or no restart.

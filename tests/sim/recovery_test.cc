@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "lib/health/project_health.h"
 #include "tests/sim/recovery_scene.h"
 
 namespace storpool::sim {
@@ -216,6 +217,20 @@ TEST(RecoveryTest, ADriveThatReturnsInPlaceOfItsReplacementIsKeptAside) {
   EXPECT_TRUE(scene.Holds({1, 2}));
 }
 
+TEST(RecoveryTest, AForgottenDiskKeepsItsCopiesOfChainsThatAreDown) {
+  RecoveryScene scene({.nodes = 2, .copies = 2, .level = model::kHistoriesLevel});
+  scene.Stop({2});
+  scene.Forget(201);
+  scene.WriteRound(2);
+  scene.Stop({1});
+  scene.Start({2});
+  scene.Run(10);
+  EXPECT_TRUE(scene.FindingOf("copies-kept-aside"));
+  scene.Start({1});
+  ASSERT_EQ(Discard(scene, 201), absl::OkStatus());
+  EXPECT_TRUE(scene.Holds({1, 2}));
+}
+
 TEST(RecoveryTest, ARebuiltSurvivorCatchesUpWithSnapshotsThatWereDeleted) {
   RecoveryScene scene({});
   TakeSnapshot(scene, "kept");
@@ -350,6 +365,10 @@ TEST(RecoveryTest, OnlyRangesWithoutACopyFailAndNewVolumesWork) {
   EXPECT_TRUE(scene.Holds({2}, "b"));
   EXPECT_THAT(scene.FindingOf("ranges-lost").value_or(Finding()).text(),
               testing::EndsWith("volume a"));
+  StatusAnswer of_tenant;
+  health::AddHealthOfProject(scene.cluster().metadata().leader(), "", scene.cluster().world().now(),
+                             of_tenant);
+  EXPECT_THAT(of_tenant.warnings(), ElementsAre(HasSubstr("some ranges of a ")));
   TakeSnapshot(scene, "s");
   SnapshotChangesRequest changes;
   changes.set_snapshot("s");

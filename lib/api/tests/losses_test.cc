@@ -372,6 +372,43 @@ TEST_F(LossesTest, ForceIsAdvisedForARemovalOnlyIfEnoughDisksStay) {
               HasSubstr("or lower the replication"));
 }
 
+TEST_F(LossesTest, NothingFailsOverWhileARestoreWaits) {
+  LayOut("---");
+  Join("d", 1, true);
+  cluster.RestoreFrom(cluster.TakeBackup());
+  Administer(&quorum_);
+  for (const uint32_t node : {1, 2, 3}) cluster.node(node).Start();
+  cluster.Run(Duration::Seconds(10));
+  ASSERT_TRUE(cluster.state().cluster().restoring());
+  EXPECT_THAT(WhatIf("disks: 301")->causes(), testing::Contains(HasSubstr("the restore")));
+  EXPECT_FALSE(Status().survival().any_disk());
+}
+
+TEST_F(LossesTest, TheStatusOfAVolumeSaysThatItsWritesWait) {
+  LayOut("---");
+  const auto reason_without = [this](uint32_t node) {
+    cluster.node(node).Kill(/*refused=*/true);
+    cluster.Run(Duration::Seconds(5));
+    return Call<VolumeStatusAnswer>(VolumeStatusRequest())->volumes(0).reason();
+  };
+  EXPECT_THAT(reason_without(3), HasSubstr("I/O continues"));
+  EXPECT_THAT(reason_without(2), HasSubstr("chains wait: they have fewer than 2 copies"));
+}
+
+TEST_F(LossesTest, TheStatusOfSmallVolumesAgreesWithWhatIf) {
+  LayOut("---");
+  ASSERT_EQ(Change<TemplateCreateRequest>("name: 'u' replication: 1"), absl::OkStatus());
+  for (int i = 0; i < 12; ++i)
+    ASSERT_TRUE(cluster.CreateVolume("w" + std::to_string(i), "u", kChunkBytes).ok());
+  Settle();
+  const int64_t lost = WhatIf("hosts: 'c'")->lose_data();
+  ASSERT_TRUE(lost > 0 && lost < 12);
+  cluster.node(3).Kill(/*refused=*/true);
+  cluster.Run(Duration::Seconds(5));
+  const auto status = Call<VolumeStatusAnswer>(VolumeStatusRequest());
+  EXPECT_EQ(std::ranges::count(status->volumes(), "down", &VolumeStatus::status), lost);
+}
+
 TEST_F(LossesTest, UnknownPartsAreRefused) {
   LayOut("---");
   for (const char* text : {"hosts: 'z'", "disks: 4000", "racks: 'r'", "sites: 'x'", "witness: true",
