@@ -86,7 +86,10 @@ class Continuation {
     const Leader leader = FindLeader();
     const bool is_only = HasStore(folder()) && voters_.size() == 1;
     // Also a restore or rebuild that was begun otherwise, and waits for a lost host.
-    const bool has_begun = PathExists(MarkOf(folder())) || copy_.records.cluster.restoring();
+    // Once other daemons have joined, only a repeat with the same options goes on.
+    const bool repeats = is_only || options_.force || !options_.without.empty();
+    const bool has_begun =
+        (repeats && PathExists(MarkOf(folder()))) || copy_.records.cluster.restoring();
     is_restored_ = is_staged_ || (has_begun && HasStore(folder()) && (is_only || leader));
     if (is_restored_) return PlanRest();
     if (leader) return HasLeader(*leader);

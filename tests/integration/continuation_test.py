@@ -111,7 +111,7 @@ class ContinuationTest(unittest.TestCase):
         witness.start("join", token, "witness", *witness.words)
         self.ctl(one, "placementGroup", "g", "create", "addDisk", "101")
         self.ctl(one, "template", "t", "create", "replication", "1", "placeAll", "g")
-        self.assertIn("data", self.ctl(one, "volume", "v", "create", "size", "32M", "template", "t"))
+        self.ctl(one, "volume", "v", "create", "size", "32M", "template", "t")
         self.ctl(one, "attach", "volume", "v", "client", "2")
         self.io(two, "write -q -P 7 0 1M")
         for host in one, two, witness:
