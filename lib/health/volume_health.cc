@@ -68,7 +68,9 @@ const VolumeHealths::OfTable& VolumeHealths::Examine(uint32_t id, uint32_t min_c
     }
   }
   found.all.unheard = UnheardChains(id);
-  if (!found.blocking.empty()) found.others = HealthOfTable(table, state_, live_, found.blocking);
+  if (found.blocking.empty()) return found;
+  found.others = HealthOfTable(table, state_, live_, found.blocking);
+  found.others.unheard = found.all.unheard - std::min(found.all.unheard, found.all.down);
   return found;
 }
 

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/chain/state.h"
 #include "lib/metadata/state/volumes/lines.h"
+#include "lib/placement/locate.h"
 #include "lib/sim/admin_commands.h"
 
 namespace storpool::sim {
@@ -16,6 +17,18 @@ constexpr Duration kOldRequestAge = Duration::Seconds(10);
 constexpr Duration kStalledResyncAge = Duration::Seconds(30);
 // The daemon that would report a symptom may fall silent just before its next heartbeat.
 constexpr Duration kNoticeTime = Duration::Millis(kEjectionMs + 2 * kHeartbeatMs);
+
+bool LiesOn(const metadata::State& state, const Volume& volume, const std::set<uint32_t>& chains) {
+  for (const uint64_t lineage : metadata::LineagesRead(state.records(), volume)) {
+    const Table& table = *state.FindTable(state.FindLine(lineage)->table());
+    for (uint32_t i = 0; i < table.chains() && i * uint64_t{kChunkBytes} < volume.size_bytes();
+         ++i) {
+      const uint32_t index = placement::Locate(LineageId(lineage), ChunkIndex(i), table.chains());
+      if (chains.contains(table.id() << 16 | index)) return true;
+    }
+  }
+  return false;
+}
 
 }  // namespace
 
@@ -29,33 +42,33 @@ void HealthChecker::Look() {
   const std::string request = OldRequest();
   const std::string copy = MissingCopy(chains);
   const std::string resync = StalledResync(chains);
-  const std::set<uint32_t> dead_tables = DeadTables(chains);
+  const std::set<uint32_t> dead_chains = DeadChains(chains);
   const std::string symptoms = absl::StrCat(request, copy, resync);
   if (symptoms.empty() || !cluster_.metadata().ready() || now - paused_at_ < kNoticeTime) return;
   counts_.old_requests += !request.empty();
   counts_.missing_copies += !copy.empty();
   counts_.stalled_resyncs += !resync.empty();
-  CheckVolumesOn(dead_tables);
+  CheckVolumesOn(dead_chains);
   if (!StatusOf(cluster_).healthy()) return;
   verdict_ = absl::InternalError(
       absl::StrCat("health: status says healthy at ", (now - Instant()).millis(), " ms", symptoms));
 }
 
-std::set<uint32_t> HealthChecker::DeadTables(const Chains& chains) {
+std::set<uint32_t> HealthChecker::DeadChains(const Chains& chains) {
   const Instant now = cluster_.world().now();
   auto before = std::exchange(dead_since_, {});
-  std::set<uint32_t> tables;
+  std::set<uint32_t> dead;
   for (const auto& [chain, mirrors] : chains) {
     if (mirrors.serving > 0) continue;
     const std::pair key(chain, mirrors.opened);
     const Instant since = dead_since_[key] = before.try_emplace(key, now).first->second;
-    if (now - since > kNoticeTime) tables.insert(chain.table().value());
+    if (now - since > kNoticeTime) dead.insert(chain.raw());
   }
-  return tables;
+  return dead;
 }
 
-void HealthChecker::CheckVolumesOn(const std::set<uint32_t>& dead_tables) {
-  if (dead_tables.empty()) return;
+void HealthChecker::CheckVolumesOn(const std::set<uint32_t>& dead_chains) {
+  if (dead_chains.empty()) return;
   std::map<std::string, std::string> words;  // by global id
   cluster_.metadata().admin().Call(VolumeStatusRequest(),
                                    [&](absl::StatusOr<VolumeStatusAnswer> all) {
@@ -65,14 +78,12 @@ void HealthChecker::CheckVolumesOn(const std::set<uint32_t>& dead_tables) {
                                    });
   const metadata::State& state = cluster_.metadata().leader().state();
   for (const auto& [id, volume] : state.volumes()) {
-    for (const uint32_t table : metadata::TablesRead(state.records(), volume)) {
-      if (!dead_tables.contains(table) || !words.contains(volume.global_id())) continue;
-      ++counts_.unreadable_volumes;
-      if (words[volume.global_id()] != "up") continue;
-      verdict_ = absl::InternalError(absl::StrCat("health: ", volume.name(), " is shown as up at ",
-                                                  (cluster_.world().now() - Instant()).millis(),
-                                                  " ms, but table ", table, " is down"));
-    }
+    if (!words.contains(volume.global_id()) || !LiesOn(state, volume, dead_chains)) continue;
+    ++counts_.unreadable_volumes;
+    if (words[volume.global_id()] != "up") continue;
+    verdict_ = absl::InternalError(absl::StrCat("health: ", volume.name(), " is shown as up at ",
+                                                (cluster_.world().now() - Instant()).millis(),
+                                                " ms, but one of its chains is down"));
   }
 }
 

@@ -51,8 +51,8 @@ class HealthChecker {
   std::string OldRequest();
   std::string MissingCopy(const Chains& chains);
   std::string StalledResync(const Chains& chains);
-  void CheckVolumesOn(const std::set<uint32_t>& dead_tables);
-  std::set<uint32_t> DeadTables(const Chains& chains);
+  void CheckVolumesOn(const std::set<uint32_t>& dead_chains);
+  std::set<uint32_t> DeadChains(const Chains& chains);
 
   Cluster& cluster_;
   Instant next_look_;
