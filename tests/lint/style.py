@@ -55,6 +55,9 @@ def _lines(source):
             yield Finding(source.path, number, "line-length", f"{len(line)} columns")
         if _UNFINISHED.search(line):
             yield Finding(source.path, number, "unfinished", "finish it, or write an issue")
+        if source.path.endswith("BUILD.bazel") and re.search(r'"-O[0-3sg]"', line):
+            yield Finding(source.path, number, "own-optimization",
+                          "gcc takes a precompiled header only at the level that .bazelrc sets")
         if _MACHINE.search(line):
             yield Finding(source.path, number, "machine-path",
                           f"{_MACHINE.search(line).group(0)} exists on one machine only")
