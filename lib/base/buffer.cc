@@ -47,10 +47,29 @@ void BufferPool::FreeIdleBlocks(uint64_t keep_bytes) {
     while (free_[c] != nullptr && bytes_idle_ > keep_bytes) {
       Buffer::Block* block = std::exchange(free_[c], free_[c]->next_free);
       bytes_idle_ -= block->capacity;
-      std::free(block->memory);
+      IsFromArena(c) ? arenas_->give_back(block->memory, block->capacity)
+                     : std::free(block->memory);
       delete block;
     }
   }
+}
+
+bool BufferPool::IsFromArena(int size_class) const {
+  return arenas_ != nullptr && size_class >= 0 &&
+         size_t{kBlockBytes} << size_class >= kArenaBlockBytesMin;
+}
+
+// Returns its first block. The others are idle.
+Buffer::Block* BufferPool::TakeArena(int size_class) {
+  static_assert(size_t{kBlockBytes} << (kClasses - 1) == ArenaSource::kArenaBytes);
+  const size_t capacity = size_t{kBlockBytes} << size_class;
+  uint8_t* const arena = arenas_->take();
+  for (size_t at = capacity; at < ArenaSource::kArenaBytes; at += capacity) {
+    free_[size_class] =
+        new Buffer::Block{this, arena + at, free_[size_class], 0, size_class, capacity};
+    bytes_idle_ += capacity;
+  }
+  return new Buffer::Block{this, arena, nullptr, 1, size_class, capacity};
 }
 
 int BufferPool::ClassOf(size_t size_bytes) {
@@ -74,6 +93,11 @@ Buffer BufferPool::Allocate(size_t size_bytes) {
   // Otherwise each size class would keep its own peak for ever.
   FreeIdleBlocks(kIdleBytesMax);
   ++blocks_allocated_;
+  if (IsFromArena(c)) {
+    block = TakeArena(c);
+    bytes_in_use_ += block->capacity;
+    return Buffer(block, block->memory, size_bytes);
+  }
   const size_t rounded = (size_bytes + kBlockBytes - 1) / kBlockBytes * kBlockBytes;
   const size_t capacity = c >= 0 ? size_t{kBlockBytes} << c : rounded;
   auto* memory = static_cast<uint8_t*>(std::aligned_alloc(kBlockBytes, capacity));

@@ -53,11 +53,20 @@ class Buffer {
   size_t size_ = 0;
 };
 
+// Gives a pool aligned memory to divide into large blocks. Each block is given back by itself.
+struct ArenaSource {
+  static constexpr size_t kArenaBytes = size_t{2} << 20;
+  uint8_t* (*take)();
+  void (*give_back)(uint8_t* memory, size_t size_bytes);
+};
+
 // Keeps freed blocks by size class (powers of two from 4 KiB to kRequestBytesMax + 4 KiB), so that
 // nothing is allocated in steady state. Larger requests are allocated and freed each time.
 class BufferPool {
  public:
   BufferPool();
+  // Blocks of kArenaBlockBytesMin and more come from `arenas`, if it is not null.
+  explicit BufferPool(const ArenaSource* arenas) : arenas_(arenas) {}
   BufferPool(const BufferPool&) = delete;
   BufferPool& operator=(const BufferPool&) = delete;
   // All Buffers must be gone.
@@ -78,14 +87,19 @@ class BufferPool {
   // Kept for reuse. The pool grows only while this is at most kIdleBytesMax.
   uint64_t bytes_idle() const { return bytes_idle_; }
   static constexpr uint64_t kIdleBytesMax = uint64_t{128} << 20;
+  // Each size class takes a whole arena at once, which small blocks would seldom fill.
+  static constexpr size_t kArenaBlockBytesMin = size_t{256} << 10;
 
  private:
   friend class Buffer;
   static constexpr int kClasses = 10;  // 4 KiB << 0 .. 4 KiB << 9 = 2 MiB
   static int ClassOf(size_t size_bytes);
+  bool IsFromArena(int size_class) const;
+  Buffer::Block* TakeArena(int size_class);
   void Return(Buffer::Block* block);
   void FreeIdleBlocks(uint64_t keep_bytes);
 
+  const ArenaSource* arenas_ = nullptr;
   Buffer::Block* free_[kClasses] = {};
   uint64_t blocks_allocated_ = 0;
   uint64_t blocks_in_use_ = 0;

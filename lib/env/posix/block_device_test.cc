@@ -4,6 +4,7 @@
 #include <sched.h>
 #include <sys/ioctl.h>
 #include <sys/mount.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -196,7 +197,7 @@ class HungDriveTest : public BlockDeviceTest {
     ASSERT_NE(mkdtemp(directory.data()), nullptr);
     below = LoopDevice::Make(directory + ".fs", 4 * kSize, 512).value();
     // NOLINTNEXTLINE(cert-env33-c): a fixed command
-    if (std::system(("/sbin/mkfs.ext4 -q " + below->path()).c_str()) != 0 ||
+    if (std::system(("/sbin/mkfs.ext4 -q -b 4096 " + below->path()).c_str()) != 0 ||
         unshare(CLONE_NEWNS) != 0 ||
         mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) != 0 ||
         mount(below->path().c_str(), directory.c_str(), "ext4", 0, nullptr) != 0) {
@@ -209,10 +210,13 @@ class HungDriveTest : public BlockDeviceTest {
     rmdir(directory.c_str());
   }
 
-  void ExpectAnotherDriveToServe(const std::string& hung_path, bool uses_io_uring) {
+  // With `read_bytes`, the requests are reads, behind one write that stops the loop device.
+  void ExpectAnotherDriveToServe(const std::string& hung_path, bool uses_io_uring,
+                                 size_t read_bytes = 0) {
     const PosixDevice::Options options = {.disk = {}, .uses_io_uring = uses_io_uring};
     const Buffer memory = pool.AllocateZeroed(512 << 10);
-    const IoSlice slice{memory.data(), 4096};
+    const Buffer target = pool.Allocate(std::max<size_t>(read_bytes, 4096));
+    const IoSlice slice{memory.data(), 4096}, read_slice{target.data(), target.size()};
     std::vector<Io> writes(PosixDevice::kUnderWayMax + 10);
     const auto hung = PosixDevice::Open(reactor, hung_path, options).value();
     const auto healthy = PosixDevice::Open(reactor, loop->path(), options).value();
@@ -229,10 +233,15 @@ class HungDriveTest : public BlockDeviceTest {
       writes[i].op = DeviceIo::Op::kWrite;
       writes[i].offset_bytes = i * 8192;
       writes[i].slices = {&slice, 1};
+      if (i > 0 && read_bytes > 0) {
+        writes[i].op = DeviceIo::Op::kRead;
+        writes[i].slices = {&read_slice, 1};
+      }
       hung->Queue(&writes[i]);
+      if (i == 0) reactor.RunUntil([] { return false; }, Duration::Millis(100));
     }
     for (int i = 0; i < 3; ++i) Transfer(*healthy, DeviceIo::Op::kWrite, 0, memory);
-    EXPECT_TRUE(std::ranges::none_of(writes, &Io::done));
+    EXPECT_TRUE(std::ranges::none_of(writes, &Io::done)) << read_bytes;
     served.set_value();
     EXPECT_EQ(thawed.get(), std::future_status::ready) << hung->way();
     ASSERT_TRUE(reactor.RunUntil([&] { return std::ranges::all_of(writes, &Io::done); },
@@ -249,6 +258,43 @@ TEST_F(HungDriveTest, ABlockDeviceWithAFullQueueBlocksNoOtherDrive) {
   ASSERT_TRUE(drive->WriteQueue("nr_requests", "16"));
   ExpectAnotherDriveToServe(drive->path(), false);
   if (IoRing::Open(1).ok()) ExpectAnotherDriveToServe(drive->path(), true);
+}
+
+TEST_F(HungDriveTest, ReadsOfAFileOnASilentDriveBlockNoOtherDrive) {
+  const auto drive = LoopDevice::Make(directory + "/drive", 2 * kSize, 512).value();
+  const std::string inner = directory + "/inner", file = inner + "/file";
+  // NOLINTNEXTLINE(cert-env33-c): a fixed command
+  ASSERT_EQ(std::system(("/sbin/mkfs.ext4 -q -b 4096 " + drive->path()).c_str()), 0);
+  ASSERT_EQ(mkdir(inner.c_str(), 0700), 0);
+  ASSERT_EQ(mount(drive->path().c_str(), inner.c_str(), "ext4", 0, nullptr), 0);
+  ASSERT_TRUE(drive->WriteQueue("nr_requests", "16"));
+  ASSERT_TRUE(CreateDiskFile(file, kSize, false).ok());
+  for (const size_t read_bytes : {4096, 8192, 1 << 20}) {
+    ExpectAnotherDriveToServe(file, false, read_bytes);
+    if (IoRing::Open(1).ok()) ExpectAnotherDriveToServe(file, true, read_bytes);
+  }
+  umount2(inner.c_str(), MNT_DETACH);
+}
+
+TEST_F(HungDriveTest, ReadsOfASilentBlockDeviceBlockNoOtherDrive) {
+  const auto drive = LoopDevice::Make(directory + "/drive", kSize, 512).value();
+  ASSERT_TRUE(drive->WriteQueue("nr_requests", "16"));
+  for (const size_t read_bytes : {4096, 1 << 20})
+    ExpectAnotherDriveToServe(drive->path(), false, read_bytes);
+}
+
+TEST_F(HungDriveTest, BlockReadsOfAHealthyFileNeedNoThreadWhereTheKernelAllowsThat) {
+  const std::string file = directory + "/file";
+  ASSERT_TRUE(CreateDiskFile(file, kSize, false).ok());
+  const absl::StatusOr<OpenedDisk> opened = OpenDisk(file, {});
+  const auto device = PosixDevice::Over(reactor, file, opened, {}).value();
+  const Buffer block = pool.AllocateZeroed(4096);
+  Transfer(*device, DeviceIo::Op::kWrite, 0, block);
+  reactor.RunUntil([] { return false; }, Duration::Millis(100));  // The thread goes to sleep.
+  const uint64_t before = device->thread_wakeups();
+  for (uint64_t i = 0; i < 100; ++i) Transfer(*device, DeviceIo::Op::kRead, i * 4096, block);
+  EXPECT_EQ(device->thread_wakeups() - before, opened->has_nowait_block_reads ? 0u : 100u);
+  RecordProperty("nowait", opened->has_nowait_block_reads);
 }
 
 TEST_F(HungDriveTest, AFileBlocksNoOtherDrive) {

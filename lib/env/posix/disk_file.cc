@@ -6,6 +6,7 @@
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <sys/utsname.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
@@ -60,6 +61,13 @@ std::string SysBlock(dev_t device, std::string_view file) {
   return "";
 }
 
+bool IsStacked(dev_t device) {
+  const std::string sysfs = absl::StrCat("/sys/dev/block/", major(device), ":", minor(device));
+  std::error_code error;
+  const bool is_partition = std::filesystem::exists(sysfs + "/partition", error);
+  return !std::filesystem::is_empty(sysfs + (is_partition ? "/../slaves" : "/slaves"), error);
+}
+
 absl::Status InspectBlockDevice(const std::string& path, const struct stat& file,
                                 OpenedDisk* disk) {
   int sector = 0;
@@ -75,13 +83,29 @@ absl::Status InspectBlockDevice(const std::string& path, const struct stat& file
   disk->info.rotational = SysBlock(file.st_rdev, "rotational") == "1";
   const std::string discard = SysBlock(file.st_rdev, "discard_max_bytes");
   disk->info.can_discard = !discard.empty() && discard != "0";
-  const std::string sysfs =
-      absl::StrCat("/sys/dev/block/", major(file.st_rdev), ":", minor(file.st_rdev));
-  std::error_code error;
-  const bool is_partition = std::filesystem::exists(sysfs + "/partition", error);
-  disk->is_stacked =
-      !std::filesystem::is_empty(sysfs + (is_partition ? "/../slaves" : "/slaves"), error);
+  disk->is_stacked = IsStacked(file.st_rdev);
   return absl::OkStatus();
+}
+
+std::pair<long, long> KernelVersion() {
+  utsname system = {};
+  uname(&system);
+  char* dot = nullptr;
+  const long first = std::strtol(system.release, &dot, 10);
+  return {first, *dot == '.' ? std::strtol(dot + 1, nullptr, 10) : 0};
+}
+
+// File systems pass RWF_NOWAIT to the drive's queue only from Linux 7.3 on, and only for reads of
+// one block of an unencrypted file. MD may take such a refused read for a bad sector. What else
+// could sleep is the journal, for the access time, and reading the file's extent tree.
+bool PrepareNowaitBlockReads(int fd, const struct stat& file, const struct statfs& system,
+                             const struct statx& extended) {
+  constexpr unsigned long kExt4PrecacheExtents = _IO('f', 18);
+  return system.f_type == EXT4_SUPER_MAGIC && system.f_bsize == kBlockBytes &&
+         KernelVersion() >= std::pair(7L, 3L) && !IsStacked(file.st_dev) &&
+         (extended.stx_attributes & STATX_ATTR_ENCRYPTED) == 0 &&
+         fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) | O_NOATIME) == 0 &&
+         ioctl(fd, kExt4PrecacheExtents) == 0;
 }
 
 absl::Status InspectFile(const std::string& path, const struct stat& file, OpenedDisk* disk) {
@@ -99,6 +123,7 @@ absl::Status InspectFile(const std::string& path, const struct stat& file, Opene
   if (!told || direct.stx_dio_offset_align > 512) {
     disk->info.logical_sector_bytes = disk->info.sector_bytes;
   }
+  disk->has_nowait_block_reads = told && PrepareNowaitBlockReads(disk->fd, file, system, direct);
   return absl::OkStatus();
 }
 

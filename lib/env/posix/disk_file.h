@@ -33,6 +33,7 @@ struct OpenedDisk {
   bool is_range = false;
   bool is_memory = false;   // tmpfs: every request is done when it has been submitted
   bool is_stacked = false;  // a block device on top of others: device mapper, MD
+  bool has_nowait_block_reads = false;  // a file whose reads of one 4 KiB block obey RWF_NOWAIT
 };
 
 // Opens what `place` names (disk_place.h) with O_DIRECT and takes the exclusive right of use: a

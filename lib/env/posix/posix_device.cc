@@ -17,6 +17,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/base/limits.h"
 
 namespace storpool::env {
 namespace {
@@ -227,14 +228,15 @@ void PosixDevice::Prepare(DeviceIo* io) {
   control->aio_fildes = disk_.fd;
   control->u.c.offset = static_cast<long long>(disk_.offset_bytes + io->offset_bytes);
   SetTransfer(control, write, io->slices);
-  if (uses_nowait_) control->aio_rw_flags = RWF_NOWAIT;
+  const uint64_t size = SizeOf(*io);
+  const bool is_block_read = !write && control->u.c.offset % kBlockBytes + size <= kBlockBytes;
+  if (uses_nowait_ && (disk_.is_block_device || is_block_read)) control->aio_rw_flags = RWF_NOWAIT;
   const bool flushed = write && io->durable && disk_.info.volatile_cache;
   if (flushed && options_.flush_by == FlushBy::kDsyncWrite) {
     control->aio_rw_flags |= RWF_DSYNC;
     ++counters_.flushes;
   }
   if (!disk_.is_memory) io_set_eventfd(control, event_fd_);
-  const uint64_t size = SizeOf(*io);
   if (!write) ++reads_unanswered_;
   ++(write ? counters_.writes : counters_.reads);
   (write ? counters_.bytes_written : counters_.bytes_read) += size;
@@ -296,6 +298,7 @@ size_t PosixDevice::HandToThread(size_t count) {
                 queued_.begin() + static_cast<ptrdiff_t>(count));
   if (thread_ring_ != nullptr) thread_ring_->HandOver();
   thread_->Wake();
+  ++thread_wakeups_;
   ++counters_.submits;
   ++reactor_.counters().io_submits;
   return kept;

@@ -3,8 +3,9 @@
 // or as soon as an eventfd tells of them.
 //
 // The reactor never sleeps for a drive. It submits to a block device with RWF_NOWAIT, and leaves
-// what would block to the disk's own thread. That thread also submits all requests for files and
-// stacked devices, where the flag is not reliable: a write to a frozen file system sleeps anyway.
+// what would block to the disk's own thread. That thread also submits the requests for files and
+// stacked devices, where the flag is not reliable: a write to a frozen file system sleeps anyway,
+// and so does a large read of a silent drive. The exception is OpenedDisk::has_nowait_block_reads.
 // Transient errors and short transfers are retried. A lack of space is kResourceExhausted.
 //
 // Durable writes carry RWF_DSYNC; with FlushBy::kFdsync a flush follows each instead. See README.md
@@ -68,6 +69,7 @@ class PosixDevice : public RealDevice, private FdHandler, private PhaseHook {
   DriveFacts facts() const override { return FactsOfDrive(disk_.fd); }
   std::string way() const override { return ring_ == nullptr ? "libaio" : "io_uring"; }
   uint64_t GrownBytes() const override { return GrownBytesOf(disk_); }
+  uint64_t thread_wakeups() const { return thread_wakeups_; }
 
  private:
   // Only for a request that did not complete at its first attempt.
@@ -110,7 +112,8 @@ class PosixDevice : public RealDevice, private FdHandler, private PhaseHook {
   io_context_t context_ = nullptr;
   std::unique_ptr<IoRing> ring_;         // instead of it
   std::unique_ptr<IoRing> thread_ring_;  // beside it, for thread_
-  bool uses_nowait_ = disk_.is_block_device && !disk_.is_stacked;
+  bool uses_nowait_ = disk_.is_block_device ? !disk_.is_stacked : disk_.has_nowait_block_reads;
+  uint64_t thread_wakeups_ = 0;
   bool ring_has_news_ = false;
   Counters counters_;
   int under_way_ = 0;

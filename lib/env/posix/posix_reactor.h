@@ -18,6 +18,7 @@
 #include "lib/base/buffer.h"
 #include "lib/env/phase_queue.h"
 #include "lib/env/posix/counters.h"
+#include "lib/env/posix/huge_pages.h"
 #include "lib/env/posix/polling.h"
 #include "lib/env/posix/posix_clock.h"
 #include "lib/env/reactor.h"
@@ -124,7 +125,7 @@ class PosixReactor : public Reactor {
   PhaseQueue hooks_;
   TimerQueue timers_;
   ReactorCounters counters_;
-  BufferPool pool_;
+  BufferPool pool_{&HugePages()};
   Buffer receive_buffer_;
 
   std::array<epoll_event, kEventsMax> events_;
