@@ -1,5 +1,6 @@
 // doctor, cg ...: the machine on which the command runs.
 
+#include <openssl/crypto.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/timex.h>
@@ -109,6 +110,7 @@ absl::Status AddCluster(Session& session, Surroundings& around) {
   AddWitness(hosts, around);
   const absl::StatusOr<StatusAnswer> status = session.admin.Call(StatusRequest());
   if (!status.ok()) return status.status();
+  around.encrypts = status->encrypts();
   for (const Finding& finding : status->findings()) {
     if (finding.kind() == "link-bad") around.bad_links.push_back(finding.subject());
   }
@@ -123,6 +125,7 @@ absl::StatusOr<Output> Doctor(Session& session, const Arguments&) {
   Surroundings around;
   timex clock = {};
   around.clock_is_kept = adjtimex(&clock) != TIME_ERROR;
+  around.openssl_version = {OPENSSL_version_major(), OPENSSL_version_minor()};
   const absl::Status asked = AddCluster(session, around);
   std::vector<Advice> all = Examine(Machine(), around);
   if (!asked.ok()) {
@@ -237,8 +240,9 @@ std::vector<Command> MachineCommands() {
       {.pattern = "doctor",
        .summary = "Check this machine for settings that make a cluster slow or unsafe",
        .details = "Checks clocks, the network to each node (loss, MTU, latency), C-states, drive "
-                  "caches, interrupt distribution, memory and firewall ports, and prints a remedy "
-                  "for each finding. It changes nothing. The exit code is 4 if it finds a problem.",
+                  "caches, interrupt distribution, memory, firewall ports and the speed of "
+                  "OpenSSL, and prints a remedy for each finding. It changes nothing. The exit "
+                  "code is 4 if it finds a problem.",
        .run = Doctor},
       {.pattern = "cg conf",
        .summary = "Reserve cores and memory of this machine for the daemons: storpool.slice",

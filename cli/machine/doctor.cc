@@ -258,6 +258,22 @@ void ExaminePorts(const Machine& machine, const Surroundings& around, Advices& o
   }
 }
 
+// OpenSSL's AES-GCM uses VAES from version 3.1 on, and only together with AVX-512.
+void ExamineCipher(const Machine& machine, const Surroundings& around, Advices& out) {
+  if (!around.encrypts || around.openssl_version >= std::pair(3u, 1u)) return;
+  const std::set<std::string> flags =
+      absl::StrSplit(machine.Text("proc/cpuinfo"), absl::ByAnyChar(" \n"));
+  for (const char* needed : {"vaes", "vpclmulqdq", "avx512f", "avx512vl", "avx512bw", "avx512dq"}) {
+    if (!flags.contains(needed)) return;
+  }
+  out.push_back(
+      {"encryption",
+       absl::StrCat("OpenSSL ", around.openssl_version.first, ".", around.openssl_version.second,
+                    " does not use this processor's VAES instructions: encryption on "
+                    "the wire takes several times the CPU"),
+       "upgrade to a system with a newer OpenSSL, such as Debian 13"});
+}
+
 }  // namespace
 
 std::vector<Advice> Examine(const Machine& machine, const Surroundings& around) {
@@ -269,6 +285,7 @@ std::vector<Advice> Examine(const Machine& machine, const Surroundings& around) 
   ExamineInterrupts(machine, out);
   ExamineMemory(machine, around, out);
   ExaminePorts(machine, around, out);
+  ExamineCipher(machine, around, out);
   return out;
 }
 

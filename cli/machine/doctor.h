@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "cli/machine/machine.h"
@@ -21,8 +22,8 @@ struct Advice {
   std::string remedy;
 };
 
-inline constexpr std::array<const char*, 7> kTopics = {
-    "clocks", "network", "C-states", "drive caches", "interrupts", "memory", "ports"};
+inline constexpr std::array<const char*, 8> kTopics = {
+    "clocks", "network", "C-states", "drive caches", "interrupts", "memory", "ports", "encryption"};
 
 // What the cluster adds to what the machine says.
 struct Surroundings {
@@ -45,6 +46,8 @@ struct Surroundings {
   std::vector<std::string> bad_links;  // as `status` says them
   uint64_t memory_needed_bytes = 0;
   bool clock_is_kept = true;  // by NTP or its like
+  std::pair<uint32_t, uint32_t> openssl_version = {3, 5};
+  bool encrypts = false;  // on the wire
 };
 
 std::vector<Advice> Examine(const Machine& machine, const Surroundings& around);

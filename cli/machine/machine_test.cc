@@ -66,6 +66,20 @@ TEST_F(MachineTest, NothingIsSaidOfAGoodMachineOrOfOneThatSaysNothing) {
   EXPECT_TRUE(Examine(Machine(machine.root() / "none"), around).empty());
 }
 
+TEST_F(MachineTest, AnOldOpensslIsNamedOnlyOnAProcessorThatANewOneWouldUseBetter) {
+  around.openssl_version = {3, 0};
+  around.encrypts = true;
+  Put("proc/cpuinfo", "flags\t: aes avx2 vaes vpclmulqdq");
+  EXPECT_TRUE(Examine(machine, around).empty());
+  Put("proc/cpuinfo", "flags\t: aes avx512f avx512dq avx512bw avx512vl vaes vpclmulqdq\nbugs\t:");
+  ExpectNew("encryption", "OpenSSL 3.0 does not use");
+  around.encrypts = false;
+  EXPECT_TRUE(Examine(machine, around).empty());
+  around.encrypts = true;
+  around.openssl_version = {3, 5};
+  EXPECT_TRUE(Examine(machine, around).empty());
+}
+
 TEST_F(MachineTest, ClocksAndNetwork) {
   around.clock_is_kept = false;
   ExpectNew("clocks", "is not synchronised");
