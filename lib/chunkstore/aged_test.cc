@@ -76,14 +76,15 @@ class AgedTest : public testing::Test, private ReadOp {
     return value;
   }
 
+  static double Ratio(uint64_t a, uint64_t b) {
+    return static_cast<double>(a) / static_cast<double>(b);
+  }
+
   SparseMedium medium_;
   SparseStore store_{medium_};
   uint64_t mibs_ = 0;
 
  private:
-  static double Ratio(uint64_t a, uint64_t b) {
-    return static_cast<double>(a) / static_cast<double>(b);
-  }
   void OnDone(const absl::Status& status) override {
     EXPECT_TRUE(status.ok()) << status;
     for (const BlockResult& result : results_) EXPECT_EQ(result.state, BlockResult::State::kData);
@@ -124,10 +125,60 @@ TEST_F(AgedTest, NeighboursOnTheDeviceAreReadTogetherAndFlashIsNotDefragmented) 
   EXPECT_EQ(usage().defragmented_bytes, 0u);
 }
 
+TEST_F(AgedTest, AfterARestLargeReadsTakeFewRequestsAndASecondRestCopiesNothing) {
+  Overwrite(volume_bytes() * 3 / 2);
+  store_.Pause();
+  const uint64_t before = store_.device().counters().bytes_written;
+  store_.DefragmentAtRest();
+  const uint64_t written_bytes = store_.device().counters().bytes_written - before;
+  EXPECT_LE(Record("written", Ratio(written_bytes, volume_bytes())), 1.6);
+  EXPECT_EQ(usage().defragmented_at_rest_bytes, volume_bytes());
+  EXPECT_LE(Record("reads", ReadMibs(mibs_)), 3);
+  Overwrite(volume_bytes() / 100);
+  store_.DefragmentAtRest();
+  EXPECT_EQ(usage().defragmented_at_rest_bytes, volume_bytes());
+}
+
+TEST_F(AgedTest, RangesWithFewFragmentsAreCopiedOnlyIfLargeReadsTouchThem) {
+  Overwrite(volume_bytes() / 8);
+  store_.Pause();
+  store_.DefragmentAtRest();
+  EXPECT_LT(usage().defragmented_at_rest_bytes, volume_bytes() / 100);
+  EXPECT_GT(ReadMibs(50), 20);
+  store_.DefragmentAtRest();
+  EXPECT_LT(usage().defragmented_at_rest_bytes, volume_bytes() / 100 + (50u << 20));
+  EXPECT_LE(ReadMibs(50), 3);
+}
+
+TEST_F(AgedTest, ALayerThatHoldsLittleOfARangeIsNotCopied) {
+  Overwrite(volume_bytes() / 4, 1, LayerId(2));
+  store_.Pause();
+  EXPECT_GT(ReadMibs(50, {{LayerId(2)}, {LayerId(1)}}), 20);
+  store_.DefragmentAtRest();
+  EXPECT_EQ(usage().defragmented_at_rest_bytes, 0u);
+}
+
 class AgedHardDiskTest : public AgedTest {
  protected:
   AgedHardDiskTest() : AgedTest(/*rotational=*/true) {}
+  double ReadMibs(uint64_t count, const std::vector<LayerCut>& layers = {{LayerId(1)}}) {
+    store_.set_seek_time(seek_time_);
+    const double reads = AgedTest::ReadMibs(count, layers);
+    store_.set_seek_time(Duration());
+    return reads;
+  }
+
+  Duration seek_time_ = Duration::Millis(4);
 };
+
+TEST_F(AgedHardDiskTest, ReadsWriteNothingIfItOnlyClaimsToRotate) {
+  seek_time_ = Duration::Micros(200);
+  Overwrite(volume_bytes() / 5);
+  store_.Pause();
+  const uint64_t before = store_.device().counters().bytes_written;
+  EXPECT_GT(ReadMibs(100), 40);
+  EXPECT_EQ(store_.device().counters().bytes_written, before);
+}
 
 TEST_F(AgedHardDiskTest, WhatWasReadOnceIsInOnePlace) {
   for (const uint64_t bytes : {volume_bytes() / 5, volume_bytes()}) {
@@ -155,9 +206,16 @@ TEST_F(AgedHardDiskTest, ASnapshotAndItsVolumeDoNotUndoEachOthersWork) {
 }
 
 TEST_F(AgedHardDiskTest, NothingIsRewrittenBesideHeavyWrites) {
+  seek_time_ = Duration::Micros(1200);  // A read then ends before the writes count as paused.
   Overwrite(volume_bytes() / 5);
-  EXPECT_GT(ReadMibs(10), 40);
+  for (int i = 0; i < 10; ++i) {
+    Overwrite(2u << 20);
+    EXPECT_GT(ReadMibs(1), 30);
+  }
   EXPECT_EQ(usage().defragmented_bytes, 0u);
+  store_.Pause();
+  ReadMibs(1);
+  EXPECT_GT(usage().defragmented_bytes, 0u);
 }
 
 }  // namespace

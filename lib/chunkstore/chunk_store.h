@@ -61,6 +61,16 @@ struct IndexLimits {
   uint32_t table_pages = 0;   // at most, without the parity; two or more
 };
 
+// When data counts as fragmented (design 4.9). Tests set them low, so that little data qualifies.
+struct FragmentLimits {
+  // A drive seeks if reads take at least this long for each place that they visit.
+  Duration seek_min = Duration::Millis(1);
+  uint32_t blocks_min = 112;        // that a layer has of a range of 128
+  uint32_t fragments_max = 32;      // of such a range
+  uint32_t read_fragments_max = 8;  // if large reads touch it
+  uint8_t small_writes_min = 32;    // to a chunk, before its ranges are looked at again
+};
+
 // Who a disk is: in both superblocks. A disk is known by this, never by its path (design 6.5).
 struct StoreIdentity {
   ClusterUuid cluster = {};
@@ -105,6 +115,10 @@ struct StoreUsage {
   uint64_t to_clean_bytes = 0;      // until the cleaner rests; 0: it does
   // Holes, or pieces of them, that are not in the index yet: what they free still counts as stored.
   uint64_t trims_under_way = 0;
+  // Of ChunkStore::Defragment: what it has found to copy, and what it has copied in this life.
+  uint64_t fragmented_bytes = 0;
+  uint64_t defragmented_at_rest_bytes = 0;
+  bool has_defragmenting_work = false;  // that, or chunks to look at
 };
 
 // Of a flash journal (design 4.21), in whole segments.
@@ -281,6 +295,22 @@ class InspectOp {
   std::vector<uint64_t> mended_pages, lost_pages;
 };
 
+// One step of defragmenting at rest (design 4.9): looks for fragmented ranges, or copies some. The
+// caller owns it and keeps it until OnDone; one at a time.
+class DefragmentOp {
+ public:
+  virtual ~DefragmentOp() = default;
+  // Never from within the call, and not at all if the store fails or closes.
+  virtual void OnDone() = 0;
+
+  uint64_t copy_bytes_max = 0;  // rounded up to a range; 0: it only looks
+  // Set by the store.
+  uint64_t read_bytes = 0;  // a measure of its work
+  uint64_t copied_bytes = 0;
+  uint64_t written_bytes = 0;  // with the index, and the garbage collection that it has caused
+  bool lacks_space = false;
+};
+
 class ChunkStore {
  public:
   struct Options {
@@ -306,6 +336,7 @@ class ChunkStore {
     bool checks_moves = false;
     // For tests that write little: it cleans whenever more segments are in use. 0: no such limit.
     uint32_t used_segments_max = 0;
+    FragmentLimits fragments = {};
   };
 
   // Reads the superblocks only: whose disk is it? kNotFound: not one of ours.
@@ -403,6 +434,7 @@ class ChunkStore {
   virtual void Inspect(InspectOp* op) = 0;
   // Takes out of op->flaws those that have been healed, written over or freed.
   virtual void InspectAgain(InspectOp* op) = 0;
+  virtual void Defragment(DefragmentOp*) {}
   // The first chunk from this key on, of whatever lineage.
   virtual std::optional<std::pair<ChunkKey, ChainId>> NextChunk(const ChunkKey& from) const = 0;
   // From this chunk up to the returned one, no layer of the lineage has data on this disk.

@@ -25,7 +25,7 @@ ChunkStoreImpl::ChunkStoreImpl(const Options& options, const Superblock& superbl
       settler_(core_),
       checkpointer_(core_, options.checkpoint_log_bytes),
       reclaimer_(core_),
-      cleaner_(core_, survivors_, defragmenter_, checkpointer_, reclaimer_),
+      cleaner_(core_, survivors_, defragmenter_, rest_defragmenter_, checkpointer_, reclaimer_),
       hand_over_(core_, reader_, checkpointer_, cleaner_,
                  [this](LineageId lineage) {
                    if (events_ != nullptr) events_->OnLine(lineage);
@@ -79,6 +79,9 @@ StoreUsage ChunkStoreImpl::usage() const {
   usage.defragmented_bytes = defragmenter_.written_bytes();
   usage.to_clean_bytes = cleaner_.LeftBytes();
   usage.trims_under_way = core_.state.trims_under_way();
+  usage.fragmented_bytes = rest_defragmenter_.left_bytes();
+  usage.defragmented_at_rest_bytes = rest_defragmenter_.copied_bytes();
+  usage.has_defragmenting_work = rest_defragmenter_.has_work();
   return usage;
 }
 
@@ -325,7 +328,7 @@ void ChunkStoreImpl::Close(absl::AnyInvocable<void(absl::Status)> done) {
 bool ChunkStoreImpl::PartsAreBusy() {
   return cleaner_.busy() || checkpointer_.busy() || reclaimer_.busy() || settler_.busy() ||
          hand_over_.busy() || inspector_.busy() || summarizer_.busy() || lookups_.busy() ||
-         journal_mover_.busy() || defragmenter_.busy();
+         journal_mover_.busy() || defragmenter_.busy() || rest_defragmenter_.busy();
 }
 
 Task ChunkStoreImpl::RunClose(absl::AnyInvocable<void(absl::Status)> done) {

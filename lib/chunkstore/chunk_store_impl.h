@@ -98,6 +98,7 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   void Scan(ScanOp* op) override { scanner_.Scan(op); }
   void Inspect(InspectOp* op) override { inspector_.Inspect(op); }
   void InspectAgain(InspectOp* op) override { inspector_.InspectAgain(op); }
+  void Defragment(DefragmentOp* op) override { rest_defragmenter_.Ask(op); }
   uint64_t DataBlocksOf(ChainId chain) const override;
   ChunkIndex SeekData(const ChunkKey& from) const override;
   std::optional<std::pair<ChunkKey, ChainId>> NextChunk(const ChunkKey& from) const override;
@@ -181,6 +182,7 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   Settler settler_;
   Checkpointer checkpointer_;
   Reclaimer reclaimer_;
+  RestDefragmenter rest_defragmenter_{core_, survivors_, checkpointer_};
   Cleaner cleaner_;
   HandOver hand_over_;
   Inspector inspector_;

@@ -42,15 +42,25 @@ Task Cleaner::Run() {
   while (core_.ok()) {
     co_await core_.Rest();
     if (defragmenter_.busy()) SP_RETURN_CO(co_await defragmenter_.Write());
-    if (!kicked_) continue;
-    SP_RETURN_CO(co_await Rounds());
-    defragmenter_.Clear();  // It may be minutes old.
-    kicked_ = false;
-    gave_up_at_.reset();
-    if (NeedsSpace()) gave_up_at_ = core_.segments.changes();
-    core_.Wake();
+    SP_RETURN_CO(co_await CleanIfKicked());
+    if (!rest_defragmenter_.busy()) continue;
+    SP_RETURN_CO(co_await rest_defragmenter_.Step());
+    Kick();
+    SP_RETURN_CO(co_await CleanIfKicked());
+    rest_defragmenter_.EndStep();
   }
   co_return core_.failure;
+}
+
+Task Cleaner::CleanIfKicked() {
+  if (!kicked_) co_return absl::OkStatus();
+  SP_RETURN_CO(co_await Rounds());
+  defragmenter_.Clear();  // It may be minutes old.
+  kicked_ = false;
+  gave_up_at_.reset();
+  if (NeedsSpace()) gave_up_at_ = core_.segments.changes();
+  core_.Wake();
+  co_return absl::OkStatus();
 }
 
 // What moving costs the index may take back what it has freed, now more and now less. So while no

@@ -12,6 +12,7 @@
 #include "lib/chunkstore/checkpointer.h"
 #include "lib/chunkstore/defragmenter.h"
 #include "lib/chunkstore/reclaimer.h"
+#include "lib/chunkstore/rest_defragmenter.h"
 #include "lib/chunkstore/store_core.h"
 #include "lib/chunkstore/survivors.h"
 
@@ -20,10 +21,12 @@ namespace storpool::chunkstore {
 class Cleaner {
  public:
   Cleaner(StoreCore& core, Survivors& survivors, Defragmenter& defragmenter,
-          Checkpointer& checkpointer, const Reclaimer& reclaimer)
+          RestDefragmenter& rest_defragmenter, Checkpointer& checkpointer,
+          const Reclaimer& reclaimer)
       : core_(core),
         survivors_(survivors),
         defragmenter_(defragmenter),
+        rest_defragmenter_(rest_defragmenter),
         checkpointer_(checkpointer),
         reclaimer_(reclaimer) {}
 
@@ -42,6 +45,7 @@ class Cleaner {
   };
 
   bool NeedsSpace() const;
+  Task CleanIfKicked();
   Task Rounds();
   Task MakeSpace();
   void ForgetEmptyVictims();
@@ -54,6 +58,7 @@ class Cleaner {
   StoreCore& core_;
   Survivors& survivors_;
   Defragmenter& defragmenter_;
+  RestDefragmenter& rest_defragmenter_;
   Checkpointer& checkpointer_;
   const Reclaimer& reclaimer_;
   bool kicked_ = false;

@@ -272,6 +272,47 @@ TEST_F(CleaningCrashTest, WhileRunsAreWrittenAndMerged) {
   EXPECT_GT(died_in_recovery_, deaths_ / 4);
 }
 
+// Steps go on beside writes, on a disk so full that they need garbage collection.
+TEST_F(CleaningCrashTest, AtEveryDeviceOperationOfDefragmentingAtRest) {
+  struct Op : DefragmentOp {
+    void OnDone() override { is_done = true; }
+    bool is_done = true;
+  } op;
+  op.copy_bytes_max = 1u << 20;
+  StoreLife life(&disk_, pool_);
+  life.fragments() = {.blocks_min = 64, .fragments_max = 2, .small_writes_min = 1};
+  ASSERT_TRUE(life.Open(limits_).ok());
+  Ledger ledger(static_cast<uint32_t>(life.store().usage().usable_bytes / kBlockBytes * 7 / 10), 5);
+  ledger.Fill(life);
+  for (int i = 0; i < 400; ++i) {
+    ledger.Step(life);
+    life.Run();
+    ledger.Commit(life, 0);
+  }
+  life.Idle();
+  const uint64_t cleaned_bytes = life.store().usage().cleaned_bytes;
+  disk_.set_latency([&](const env::DeviceIo& io) {
+    if (!HasFailure() && io.op != env::DeviceIo::Op::kRead)
+      DieHere(disk_, ledger, life.durable(), disk_.operations());
+    return Duration();
+  });
+  for (int turn = 0; deaths_ < 80 && !HasFailure(); ++turn) {
+    ASSERT_LT(turn, 100'000);
+    if (std::exchange(op.is_done, false)) life.store().Defragment(&op);
+    if (turn % 16 == 0) ledger.Step(life);
+    life.reactor().RunTurn();
+    ledger.Commit(life, 2);
+  }
+  disk_.set_latency(nullptr);
+  life.Run();
+  ledger.Commit(life, 0);
+  ledger.Verify(life);
+  EXPECT_GT(life.store().usage().defragmented_at_rest_bytes, 4u << 20);
+  EXPECT_GT(life.store().usage().cleaned_bytes, cleaned_bytes);
+  life.store().Defragment(&op);
+  EXPECT_TRUE(life.Close().ok());
+}
+
 class DefragmentingCrashTest : public CleaningCrashTest {
  protected:
   DefragmentingCrashTest() : CleaningCrashTest(/*rotational=*/true) {}

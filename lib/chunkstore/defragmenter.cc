@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "lib/base/crc32c.h"
+#include "lib/chunkstore/fragments.h"
 
 namespace storpool::chunkstore {
 namespace {
@@ -15,6 +16,9 @@ namespace {
 constexpr uint64_t kSeekUnits = (1u << 20) / kLocationUnitBytes;
 // A range that was written to one place may still span two segments.
 constexpr uint32_t kSeeksMax = 4;
+// One slow read of few places proves nothing.
+constexpr int64_t kSeeksMeasuredMin = 16;
+constexpr uint32_t kLargeReadBlocks = 32;
 constexpr uint64_t kQueuedBytesMax = 2u << 20;
 constexpr StreamId kDefragmentedStream = StreamId::kSurvivors1;
 
@@ -28,11 +32,44 @@ struct LayerSpread {
 
 bool Defragmenter::MayWrite() const {
   return core_.ok() && !core_.is_only_read && !core_.closing && !core_.load.is_heavy() &&
-         core_.segments.free_count() >= core_.room().low_segments();
+         core_.has_spare_segments();
 }
 
-void Defragmenter::OnRead(const ReadOp& op, std::span<const JoinedReads::Extent> extents) {
+// A mark stays until its range is copied. So a range that is divided between layers, which no copy
+// can help, is surveyed only once.
+void Defragmenter::MarkRanges(const ReadOp& op, std::span<const JoinedReads::Extent> extents) {
+  const uint32_t fragments_max =
+      core_.fragments.read_fragments_max * std::min(op.blocks.count, kRangeBlocks) / kRangeBlocks;
+  if (op.blocks.count < kLargeReadBlocks || CountFragments(extents) <= fragments_max) return;
+  const uint64_t ranges = MaskBelow((op.blocks.end() - 1) / kRangeBlocks + 1) &
+                          ~MaskBelow(op.blocks.first / kRangeBlocks);
+  ChunkTable& chunks = core_.index.chunks();
+  const Chunk* known = chunks.Find(op.chunk);
+  if (known == nullptr || (ranges & ~known->read_ranges) == 0) return;
+  Chunk& chunk = *chunks.Change(op.chunk, known->serial);
+  chunk.read_ranges |= ranges;
+  chunks.AskForSurvey(chunk);
+}
+
+// Reads that overlap share their time.
+bool Defragmenter::HasSeeked(std::span<const JoinedReads::Extent> extents, Instant began) {
+  seeks_ -= seeks_ / 8;
+  uint64_t seek_end = 0;
+  for (const JoinedReads::Extent& extent : extents) {
+    if (extent.location < seek_end) continue;
+    ++seeks_;
+    seek_end = extent.location + kSeekUnits;
+  }
+  const Instant now = core_.reactor.Now();
+  seek_time_ = seek_time_ * 7 / 8 + (now - std::max(began, std::exchange(last_read_ended_, now)));
+  return seek_time_ >= core_.fragments.seek_min * std::max(seeks_, kSeeksMeasuredMin);
+}
+
+void Defragmenter::OnRead(const ReadOp& op, std::span<const JoinedReads::Extent> extents,
+                          Instant began) {
+  MarkRanges(op, extents);
   if (extents.size() <= kSeeksMax || !core_.device.info().rotational) return;
+  if (!HasSeeked(extents, began)) return;
   if (queued_bytes_ >= kQueuedBytesMax || !MayWrite()) return;
   std::map<LayerId, LayerSpread> layers;
   for (const JoinedReads::Extent& extent : extents) {
@@ -45,15 +82,10 @@ void Defragmenter::OnRead(const ReadOp& op, std::span<const JoinedReads::Extent>
       spread.last_seek_end = extent.location + kSeekUnits;
     }
   }
-  const size_t blocks_max = core_.writer(kDefragmentedStream).blocks_max();
   for (auto& [layer, spread] : layers) {
     if (spread.seeks <= kSeeksMax) continue;
     std::ranges::sort(spread.indexes);
-    for (std::span<const uint32_t> left = spread.indexes; !left.empty();) {
-      const size_t count = std::min(left.size(), blocks_max);
-      Enqueue(op, layer, left.first(count));
-      left = left.subspan(count);
-    }
+    Enqueue(op, layer, spread.indexes);
   }
 }
 

@@ -5,8 +5,6 @@
 namespace storpool::chunkstore {
 namespace {
 
-// Reading this much along costs about as much as another request.
-constexpr uint64_t kJoinedGapBytesMax = 16u << 10;
 constexpr size_t kJoinedExtentsMax = 128;
 // Of all reads under way in a store. Beyond it they are not joined.
 constexpr uint64_t kAllGapBytesMax = 2u << 20;
@@ -30,7 +28,8 @@ size_t JoinedReads::AddJoinedFrom(size_t first) {
   for (; end < extents_.size() && end - first < kJoinedExtentsMax; ++end) {
     const uint64_t location = extents_[end].location;
     const uint64_t gap = (location - extents_[end - 1].end()) * kLocationUnitBytes;
-    if (gap > kJoinedGapBytesMax || core_.gap_bytes + gap_bytes + gap > kAllGapBytesMax ||
+    if (!AreNear(extents_[end - 1], extents_[end]) ||
+        core_.gap_bytes + gap_bytes + gap > kAllGapBytesMax ||
         segments.SegmentOf(location) != segments.SegmentOf(extents_[first].location)) {
       break;
     }

@@ -33,10 +33,18 @@ class JoinedReads {
   JoinedReads(const JoinedReads&) = delete;
   JoinedReads& operator=(const JoinedReads&) = delete;
 
+  // Whether one request may read both; `next` lies behind `first`. Reading 16 KiB along costs about
+  // as much as another request.
+  static bool AreNear(const Extent& first, const Extent& next) {
+    return (next.location - first.end()) * kLocationUnitBytes <= 16u << 10;
+  }
+
   // The owner fills it before Start, which sorts it by location.
   std::vector<Extent>& extents() { return extents_; }
   // With at most so many requests under way. If there is no extent it is done within the call.
   void Start(size_t depth_max);
+  // With few requests under way, since those of clients wait behind them.
+  void StartInBackground() { Start(core_.device.info().rotational ? 2 : 16); }
 
  private:
   struct Request : env::DeviceIo {

@@ -154,6 +154,7 @@ void Reader::Fetch(Job* job) {
       extents.push_back({location, target, 1, i});
     }
   }
+  job->began = core_.reactor.Now();
   if (!extents.empty()) return job->reads.Start(extents.size());
   ready_.push_back(job);
   core_.Wake();
@@ -179,7 +180,7 @@ void Reader::OnRead(Job* job, const absl::Status& status) {
       }
     }
   }
-  if (!job->may_have_pending) defragmenter_.OnRead(op, job->reads.extents());
+  if (!job->may_have_pending) defragmenter_.OnRead(op, job->reads.extents(), job->began);
   End(job);
 }
 

@@ -39,6 +39,7 @@ class Reader {
     uint64_t number = 0;
     std::optional<uint64_t> serial;  // none: the chunk has nothing committed
     bool may_have_pending = false;
+    Instant began;  // its reads of the device
     Index::Hold hold;
     JoinedReads reads;  // The tag of an extent is its first index in op->results.
     absl::Status status;

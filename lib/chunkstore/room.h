@@ -18,6 +18,7 @@ struct Room {
   uint32_t root_segments = 0;        // the same with what is dead in it
   uint32_t checkpoint_segments = 0;  // what one checkpoint writes
   uint32_t ahead_segments = 0;       // kept free for the next burst
+  uint32_t live_segments = 0;        // that the live data would fill
 
   // `index_now`: its bytes now; holes, and strips of few blocks, may make it larger than that of a
   // full disk.
@@ -40,11 +41,14 @@ struct Room {
   uint32_t kept_segments() const { return cleaning_segments() + 2; }
   // Room that is kept free is room in which nothing dies, so victims have more to move. More than
   // this is therefore made only while the disk has time, and less of it the fuller the disk is.
-  uint32_t spare_segments() const { return segments / 48; }
-  void PrepareForBurst(uint64_t live_bytes) {
-    const auto live =
-        static_cast<uint32_t>(std::min<uint64_t>(live_bytes / segment_bytes, segments));
-    ahead_segments = std::min(segments / 20, (segments - live) / 5);
+  uint32_t spare_segments() const {
+    return std::min(segments / 48, (segments - live_segments) / 24);
+  }
+  void SetLive(uint64_t bytes) {
+    live_segments = static_cast<uint32_t>(std::min<uint64_t>(bytes / segment_bytes, segments));
+  }
+  void PrepareForBurst() {
+    ahead_segments = std::min(segments / 20, (segments - live_segments) / 5);
   }
   void CleanAbove(uint32_t used_segments) {
     ahead_segments = segments - std::min(segments, used_segments + kept_segments() + 4);

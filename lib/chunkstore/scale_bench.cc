@@ -236,5 +236,63 @@ BENCHMARK(BM_Cleaning)
     ->Unit(benchmark::kSecond)
     ->ArgsProduct({{4}, {50, 70, 80, 90}, {0, 1}});
 
+// Returns the device requests for each MiB, from a sample of the volume.
+double ReadsPerMib(SparseStore& store, uint64_t mibs) {
+  constexpr int kSamples = 1000;
+  struct Op : ReadOp {
+    void OnDone(const absl::Status&) override {}
+  } op;
+  BufferPool pool;
+  const Buffer memory = pool.Allocate(kRequestBytesMax);
+  std::vector<BlockResult> results(kRequestBlocksMax);
+  op.layer = LayerId(1);
+  model::Line line;
+  line.lineage = LineageId(1);
+  line.layers.push_back({op.layer, mibs << 20, mibs << 20, false, {}});
+  op.line = std::make_shared<const model::LineView>(line);
+  op.results = results;
+  op.target = memory.data();
+  Random random(2);
+  const uint64_t before = store.device().counters().reads;
+  for (int i = 0; i < kSamples; ++i) {
+    const uint64_t block = random.Below(mibs) * kRequestBlocksMax;
+    op.chunk = {LineageId(1), ChunkIndex(static_cast<uint32_t>(block / kBlocksPerChunk))};
+    op.blocks = {static_cast<uint32_t>(block % kBlocksPerChunk), kRequestBlocksMax};
+    store.store().Read(&op);
+    store.Rest();
+  }
+  return static_cast<double>(store.device().counters().reads - before) / kSamples;
+}
+
+// GiB of the drive, which has segments of 32 MiB from 64 on; per cent that are filled. The volume
+// is aged by one and a half times its size in random blocks, and then rests.
+void BM_Rest(benchmark::State& state) {
+  SparseMedium medium(DriveOf(static_cast<uint64_t>(state.range(0)) << 30));
+  SparseStore store(medium);
+  store.Format();
+  store.Open(1, uint64_t{1} << 30);  // The index is cached, so that only reads of data count.
+  const uint64_t mibs = store.store().usage().usable_bytes / 100 * state.range(1) >> 20;
+  const uint64_t blocks = mibs * kRequestBlocksMax;
+  Random random(1);
+  Fill(store, blocks);
+  WriteBlocks(store, blocks * 3 / 2, [&] { return random.Below(blocks); });
+  store.Pause();
+  state.counters["reads_aged"] = ReadsPerMib(store, mibs);
+  for (auto _ : state) {
+    const uint64_t before = store.device().counters().bytes_written;
+    store.DefragmentAtRest();
+    state.counters["written"] =
+        static_cast<double>(store.device().counters().bytes_written - before) /
+        static_cast<double>(mibs << 20);
+  }
+  state.counters["reads_rested"] = ReadsPerMib(store, mibs);
+}
+BENCHMARK(BM_Rest)
+    ->Iterations(1)
+    ->Unit(benchmark::kSecond)
+    ->Args({4, 70})
+    ->Args({4, 90})
+    ->Args({64, 70});
+
 }  // namespace
 }  // namespace storpool::chunkstore

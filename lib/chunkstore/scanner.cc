@@ -15,9 +15,6 @@ constexpr uint32_t kScanEntriesMax = 1024;
 // Of one look: so many patches, and the rest of the last one's strip; then so many are opened.
 constexpr size_t kListedPatches = 256;
 constexpr size_t kOpenedPatches = 512;
-// Device reads of a step that are under way together. Those of clients wait behind them.
-constexpr size_t kScanDepth = 16;
-constexpr size_t kScanDepthRotational = 2;
 
 // A cursor names the next block: strip, layer, block of the strip, plus one; 0 begins.
 uint64_t CursorOf(PatchKey key, uint32_t block) {
@@ -163,7 +160,7 @@ Task Scanner::FetchPayload(std::vector<Entry>* entries, std::vector<Fetch> fetch
       std::memcpy(target + size_t{i} * kBlockBytes, memory, kBlockBytes);
     }
   }
-  reads.Start(core_.device.info().rotational ? kScanDepthRotational : kScanDepth);
+  reads.StartInBackground();
   while (!is_read) co_await core_.Progress();
   SP_RETURN_CO(core_.failure);
   std::ranges::sort(reads.extents(), {}, &JoinedReads::Extent::tag);

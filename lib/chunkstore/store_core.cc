@@ -33,6 +33,7 @@ StoreCore::StoreCore(const ChunkStore::Options& options, const Superblock& read,
       used_segments_max(options.used_segments_max),
       repair(options.repair),
       limits(LimitsOf(options, read)),
+      fragments(options.fragments),
       superblock(read),
       segments(read),
       page_reader(*this),
@@ -44,6 +45,7 @@ StoreCore::StoreCore(const ChunkStore::Options& options, const Superblock& read,
       log_sink_(options.log),
       next_turn_(reactor, [this] { OnNextTurn(); }) {
   index.set_checks_moves(options.checks_moves);
+  index.chunks().set_small_writes_min(fragments.small_writes_min);
   for (int i = 0; i <= kStreams; ++i) {
     const StreamId stream = i < kStreams ? static_cast<StreamId>(i) : StreamId::kIndex;
     writers_[i] = std::make_unique<StreamWriter>(stream, superblock, segments, device, pool, host);
@@ -79,7 +81,8 @@ Room StoreCore::room() const {
                             index.backlog().size() * sizeof(BacklogRow);
   Room room = Room::Of(segments.size(), segments.segment_bytes(), index_bytes() - table_bytes / 3,
                        3 * limits.memory_table_bytes + segments.segment_bytes() / 2 + contents);
-  if (!load.is_heavy()) room.PrepareForBurst(state.stored_bytes() + index_bytes());
+  room.SetLive(state.stored_bytes() + index_bytes());
+  if (!load.is_heavy()) room.PrepareForBurst();
   if (used_segments_max > 0) room.CleanAbove(used_segments_max);
   return room;
 }

@@ -59,6 +59,8 @@ class StoreCore {
   // A log that waits cannot be closed without the work that it waits for.
   bool stopping() const { return closing && !log_waits; }
   Room room() const;
+  // Whether survivors may take a segment without a round of cleaning first.
+  bool has_spare_segments() const { return segments.free_count() >= room().low_segments(); }
   uint64_t index_bytes() const;
   // All but the cache.
   uint64_t FixedMemoryBytes() const;
@@ -95,6 +97,7 @@ class StoreCore {
   const uint32_t used_segments_max;
   const Repair repair;
   const IndexLimits limits;
+  const FragmentLimits fragments;
   Superblock superblock;
   SegmentTable segments;
   PageReader page_reader;

@@ -121,8 +121,16 @@ Task Survivors::MoveLive(StreamWriter& to, SegmentWalk& victim) {
 }
 
 Task Survivors::Rewrite(StreamId stream, const LiveBlocks& live, const Buffer& payload) {
-  Move(core_.writer(stream), live, live.pieces.front(), payload, /*sequence=*/0);
-  SP_RETURN_CO(co_await SubmitFullBatches(core_.writer(stream)));
+  StreamWriter& to = core_.writer(stream);
+  const LivePiece& whole = live.pieces.front();
+  for (uint32_t first = 0; first < whole.record.block_count; first += to.blocks_max()) {
+    LivePiece part{whole.record, whole.first + first};
+    part.record.block_count = std::min(whole.record.block_count - first, to.blocks_max());
+    Move(to, live, part,
+         payload.Slice(size_t{first} * kBlockBytes, size_t{part.record.block_count} * kBlockBytes),
+         /*sequence=*/0);
+    SP_RETURN_CO(co_await SubmitFullBatches(to));
+  }
   co_return co_await TellIndex();
 }
 

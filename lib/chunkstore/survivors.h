@@ -31,7 +31,7 @@ class Survivors {
   bool MayBegin(uint32_t victim) const;
   // Its end wakes the store; what goes wrong fails the store.
   void Begin(uint32_t victim);
-  // Moves one piece that has been read already, and at most fills a batch. While no victim moves.
+  // Moves one piece that has been read already. While no victim moves.
   Task Rewrite(StreamId stream, const LiveBlocks& live, const Buffer& payload);
   // Until all that have begun are moved, and the index knows it.
   Task Drain();

@@ -63,6 +63,7 @@ void ChunkTable::Shrink(const ChunkKey& key) {
   const Chunk* chunk = rows_.At(at);
   if (chunk == nullptr || chunk->name != key || chunk->pending > 0 || chunk->has_committed())
     return;
+  fragmented_ranges_ -= chunk->fragmented_ranges;
   const auto of = of_chain_.find(chunk->chain);
   of->second.erase(key);
   if (of->second.empty()) {
@@ -76,6 +77,7 @@ void ChunkTable::Drop(const ChunkKey& key) {
   Chunk& chunk = rows_.Change(rows_.LowerBound(key));
   if (chunk.has_committed()) dropped_.push_back(chunk.serial);
   ClearCounts(chunk);
+  SetFragmentedRanges(chunk, 0);
   chunk = {.name = key, .serial = next_serial_++, .chain = chunk.chain, .pending = chunk.pending};
   Shrink(key);
 }
@@ -133,7 +135,9 @@ bool ChunkTable::Restore(const ChunkRow& row, ChunkDigest digest) {
                 .chain = chain,
                 .entries = row.entries,
                 .data_blocks = row.data_blocks,
+                .small_writes = UINT8_MAX,
                 .digest = digest});
+  wants_survey_ = true;
   Keys& keys = of_chain_[chain];
   keys.insert(keys.end(), key);
   entries_ += row.entries;

@@ -6,6 +6,7 @@
 // dropped but by rows() and entries(), and go in pieces.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 
@@ -28,6 +29,11 @@ struct Chunk {
   uint32_t data_blocks = 0;  // of those
   uint32_t backlog = 0;      // rows there
   uint32_t pending = 0;      // entries of pending sets that name it, and its uncertain range
+  // For defragmenting at rest; never stored.
+  uint16_t fragmented_ranges = 0;  // by the last survey, less those copied since
+  uint8_t fragments = 0;           // of such a range, on average
+  uint8_t small_writes = 0;        // since that survey; UINT8_MAX: it needs one in any case
+  uint64_t read_ranges = 0;        // a bit for each that a large read has found fragmented
   ChunkDigest digest = {};
 
   ChunkKey key() const { return name; }
@@ -97,6 +103,26 @@ class ChunkTable {
     chunk.entries = chunk.data_blocks = 0;
     chunk.digest = {};
   }
+  // Which chunks need a survey of their fragments (rest_defragmenter.h).
+  void set_small_writes_min(uint8_t count) { small_writes_min_ = count; }
+  bool NeedsSurvey(const Chunk& chunk) const { return chunk.small_writes >= small_writes_min_; }
+  void CountSmallWrite(Chunk& chunk) {
+    if (!NeedsSurvey(chunk)) ++chunk.small_writes;
+    wants_survey_ |= NeedsSurvey(chunk);
+  }
+  void AskForSurvey(Chunk& chunk) {
+    chunk.small_writes = UINT8_MAX;
+    wants_survey_ = true;
+  }
+  // Whether a chunk may have come to need one since BeginSurveys.
+  bool wants_survey() const { return wants_survey_; }
+  void BeginSurveys() { wants_survey_ = false; }
+  void SetFragmentedRanges(Chunk& chunk, uint32_t count) {
+    fragmented_ranges_ -= chunk.fragmented_ranges;
+    chunk.fragmented_ranges = static_cast<uint16_t>(std::min<uint32_t>(count, UINT16_MAX));
+    fragmented_ranges_ += chunk.fragmented_ranges;
+  }
+  uint64_t fragmented_ranges() const { return fragmented_ranges_; }
   // An unknown digest is computed in pieces, one chunk at a time. Changes behind that walk count.
   void set_summed_before(PatchKey key) { summed_before_ = key; }
   // Forgets a chunk that has nothing, committed or pending.
@@ -131,6 +157,9 @@ class ChunkTable {
   uint64_t next_serial_ = 0;
   uint64_t entries_ = 0;
   PatchKey summed_before_;
+  uint64_t fragmented_ranges_ = 0;
+  uint8_t small_writes_min_ = UINT8_MAX;
+  bool wants_survey_ = false;
 };
 
 }  // namespace storpool::chunkstore

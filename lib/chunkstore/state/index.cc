@@ -31,6 +31,7 @@ uint64_t Index::memory_bytes() const {
 void Index::PutData(Chunk& chunk, LayerId layer, BlockRange range, Version version,
                     uint64_t location, std::span<const uint32_t> crcs) {
   chunk.highest = std::max(chunk.highest, version);
+  if (range.count < kStripBlocks) chunks_.CountSmallWrite(chunk);
   for (uint32_t i = 0; i < range.count;) {
     put_.Begin({StripOf(chunk.serial, range.first + i), layer.value()});
     do {

@@ -64,6 +64,7 @@ bool Index::Retire(const Sweep& sweep, PatchKey key, const model::LineView* line
     put_.whole = false;
     Compare(chunk, old_, put_, Tie::kOldStays);
     if (put_.mask != 0) tree_.Put(put_);
+    if (chunk != nullptr) chunks_.AskForSurvey(*chunk);
   }
   steps_ += CountOf(retired) / 8;
   for (const uint32_t block : BlocksOf(retired)) {

@@ -195,11 +195,30 @@ class SparseStore : private StoreEvents, private env::LogSink {
     reactor_.AdvanceBy(time);
     Rest();
   }
+  // Takes steps until nothing is left, or no space.
+  void DefragmentAtRest() {
+    struct Op : DefragmentOp {
+      void OnDone() override { is_done = true; }
+      bool is_done = false;
+    } op;
+    op.copy_bytes_max = 8u << 20;
+    while (store_->usage().has_defragmenting_work && !op.lacks_space) {
+      op.is_done = false;
+      store_->Defragment(&op);
+      while (!op.is_done) SP_CHECK(Turn());
+    }
+    Rest();
+  }
+  // Time passes for each seek of the device.
+  void set_seek_time(Duration time) { seek_time_ = time; }
   bool Turn() {
     if (watch_ != nullptr) watch_(true);
     const bool worked = reactor_.RunTurn();
     if (watch_ != nullptr) watch_(false);
-    return device_.Work() || worked;
+    const uint64_t seeks = device_.seeks();
+    const bool device_worked = device_.Work();
+    clock_.AdvanceTo(clock_.Now() + seek_time_ * static_cast<int64_t>(device_.seeks() - seeks));
+    return device_worked || worked;
   }
 
   ChunkStore& store() { return *store_; }
@@ -218,7 +237,9 @@ class SparseStore : private StoreEvents, private env::LogSink {
   bool Enabled(env::LogLevel) const override { return false; }
   void Log(env::LogLevel, std::string_view, std::string_view) override {}
 
-  env::ManualReactor reactor_;
+  env::VirtualClock clock_;
+  env::ManualReactor reactor_{&clock_};
+  Duration seek_time_;
   BufferPool pool_;
   SparseDevice device_;
   TurnWatch watch_;

@@ -159,9 +159,10 @@ class StoreLife : public StoreEvents {
   }
   absl::Status Open(std::optional<IndexLimits> limits = std::nullopt,
                     const ClusterUuid& cluster = {}) {
-    const ChunkStore::Options options{
+    ChunkStore::Options options{
         top(),  reactor_, pool_,   log_,    checkpoint_log_bytes_, kBudgetBytesDefault,  nullptr,
         limits, false,    repair_, nullptr, flash_.get(),          /*checks_moves=*/true};
+    options.fragments = fragments_;
     ChunkStore::Open(options, cluster, [this](absl::StatusOr<std::unique_ptr<ChunkStore>> s) {
       if (dying_) return;
       open_status_ = s.status();
@@ -178,6 +179,7 @@ class StoreLife : public StoreEvents {
   }
   // For Open.
   void set_repair(Repair repair) { repair_ = repair; }
+  FragmentLimits& fragments() { return fragments_; }
   CrashDevice& UseJournal(env::MemoryDisk* flash, bool ignore_durable = false) {
     flash_ = std::make_unique<CrashDevice>(reactor_, flash, ignore_durable);
     return *flash_;
@@ -225,6 +227,7 @@ class StoreLife : public StoreEvents {
   absl::Status open_status_ = absl::UnavailableError("did not end");
   absl::Status result_;  // of Format or Close
   absl::Status failure_;
+  FragmentLimits fragments_ = {.seek_min = Duration()};  // seeks take no time here
   uint64_t durable_ = 0;
   uint64_t rooms_ = 0;
   bool dying_ = false;
