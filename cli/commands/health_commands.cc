@@ -215,6 +215,35 @@ std::string DeadlineLine(const GovernorStatusAnswer& governor) {
       is_unpaced ? "; client load is light, so resyncs and rebuilds are not paced\n" : "\n");
 }
 
+// The work that waits is not in the table, so that --watch ends.
+std::string DefragmentationLines(const GovernorStatusAnswer& governor) {
+  if (!governor.has_defragmentation_budget_percent()) return "";
+  if (governor.defragmentation_budget_percent() == 0)
+    return "defragmentation is off; 'mgmtConfig defragmentationBudget 10' turns it on\n";
+  const auto& disks = governor.defragmentation();
+  std::string text =
+      absl::StrCat("defragmentation may write ", governor.defragmentation_budget_percent(),
+                   " % of each disk per day");
+  if (const auto least = std::ranges::min_element(disks, {}, &DiskDefragmentation::budget_bytes);
+      least != disks.end()) {
+    absl::StrAppend(&text, "; the least saved is ", FormatSize(least->budget_bytes()), " of ",
+                    FormatSize(least->budget_max_bytes()), ", on disk ", least->disk());
+  }
+  static constexpr std::pair<DiskDefragmentation::State, const char*> kWaits[] = {
+      {DiskDefragmentation::DISK_BUSY, "clients or resyncs keep the disk busy"},
+      {DiskDefragmentation::BUDGET_SPENT,
+       "the budget is spent; wait, or raise 'mgmtConfig defragmentationBudget'"},
+      {DiskDefragmentation::DISK_FULL, "there is no space for copies; free some, or add disks"}};
+  for (const auto& [state, why] : kWaits) {
+    const auto first = std::ranges::find(disks, state, &DiskDefragmentation::state);
+    if (first == disks.end()) continue;
+    const auto others = std::ranges::count(disks, state, &DiskDefragmentation::state) - 1;
+    absl::StrAppend(&text, "\ndefragmentation waits on disk ", first->disk(),
+                    others == 0 ? "" : absl::StrCat(" and ", others, " more"), ": ", why);
+  }
+  return text + "\n";
+}
+
 absl::StatusOr<Output> ShowGovernor(Session& session, const Arguments&) {
   const absl::StatusOr<GovernorStatusAnswer> answer = session.admin.Call(GovernorStatusRequest());
   if (!answer.ok()) return answer.status();
@@ -235,12 +264,13 @@ absl::StatusOr<Output> ShowGovernor(Session& session, const Arguments&) {
     absl::StrAppend(&progress, progress.empty() ? "" : "; ", work.kind(), ": ",
                     FormatSize(work.left_bytes()), " left, ", time.text);
   }
-  return Output{.data = json::JsonOf(*answer),
-                .generation = answer->generation(),
-                .table = table,
-                .text = PaceSentence(*answer) + "\n" + DeadlineLine(*answer),
-                .work_goes_on = !answer->work().empty(),
-                .progress = progress};
+  return Output{
+      .data = json::JsonOf(*answer),
+      .generation = answer->generation(),
+      .table = table,
+      .text = PaceSentence(*answer) + "\n" + DeadlineLine(*answer) + DefragmentationLines(*answer),
+      .work_goes_on = !answer->work().empty(),
+      .progress = progress};
 }
 
 }  // namespace
@@ -299,7 +329,10 @@ std::vector<Command> HealthCommands() {
                   "--watch it exits when no work remains.",
        .terms = {{"resync", "A mirror that has returned receives the writes it missed."},
                  {"rebuild", "The chains of a lost disk are copied to other disks."},
-                 {"relocation", "Chains move to match templates and placement groups."}},
+                 {"relocation", "Chains move to match templates and placement groups."},
+                 {"defragmentation",
+                  "A resting disk copies scattered blocks together, so that "
+                  "large reads are fast. -j shows each disk's budget."}},
        .run = ShowGovernor},
   };
 }

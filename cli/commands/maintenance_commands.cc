@@ -83,12 +83,15 @@ absl::StatusOr<Output> ListSettings(Session& session, const Arguments&) {
   const uint64_t deadline = answer->settings().rebuild_deadline_seconds();
   const uint64_t retention = answer->settings().trash_retention_seconds();
   const uint64_t budget = answer->settings().shared_metadata_budget_bytes();
+  // Below its feature level, nothing is defragmented.
+  const uint32_t wear = answer->settings().defragmentation_budget_percent();
   return Output{
       .data = {{"rebuildDelay", delay},
                {"backgroundLimit", limit == 0 ? json::Json(nullptr) : json::Json(limit)},
                {"rebuildDeadline", deadline},
                {"trashRetention", retention},
-               {"sharedMetadataBudget", budget == 0 ? json::Json(nullptr) : json::Json(budget)}},
+               {"sharedMetadataBudget", budget == 0 ? json::Json(nullptr) : json::Json(budget)},
+               {"defragmentationBudget", wear}},
       .generation = answer->generation(),
       .table = Table::Properties(
           {{"rebuildDelay", {FormatSeconds(delay), absl::StrCat(delay)}},
@@ -97,7 +100,9 @@ absl::StatusOr<Output> ListSettings(Session& session, const Arguments&) {
             {deadline == 0 ? "none" : FormatSeconds(deadline), absl::StrCat(deadline)}},
            {"trashRetention",
             {retention == 0 ? "off" : FormatSeconds(retention), absl::StrCat(retention)}},
-           {"sharedMetadataBudget", budget == 0 ? Cell("default") : SizeCell(budget)}})};
+           {"sharedMetadataBudget", budget == 0 ? Cell("default") : SizeCell(budget)},
+           {"defragmentationBudget",
+            {wear == 0 ? "off" : absl::StrCat(wear, " % a day"), absl::StrCat(wear)}}})};
 }
 
 absl::StatusOr<Output> SetRebuildDelay(Session& session, const Arguments& arguments) {
@@ -122,6 +127,13 @@ absl::StatusOr<Output> SetRebuildDeadline(Session& session, const Arguments& arg
 absl::StatusOr<Output> SetBackgroundLimit(Session& session, const Arguments& arguments) {
   SettingsUpdateRequest request;
   request.mutable_settings()->set_background_limit_bytes_per_second(arguments.Number("RATE"));
+  return ChangeOutput(session.admin.Call(request));
+}
+
+absl::StatusOr<Output> SetDefragmentationBudget(Session& session, const Arguments& arguments) {
+  SettingsUpdateRequest request;
+  request.mutable_settings()->set_defragmentation_budget_percent(
+      static_cast<uint32_t>(arguments.Number("PERCENT")));
   return ChangeOutput(session.admin.Call(request));
 }
 
@@ -169,7 +181,8 @@ std::vector<Command> SettingsCommands() {
        .example = "mgmtConfig rebuildDeadline 8h",
        .run = SetRebuildDeadline},
       {.pattern = "mgmtConfig backgroundLimit RATE",
-       .summary = "Cap what each disk reads for resyncs, rebuilds, moves and scrubs",
+       .summary =
+           "Cap what each disk reads for resyncs, rebuilds, moves, scrubs and defragmentation",
        .values = {{.word = "RATE",
                    .value = "RATE",
                    .kind = Kind::kBandwidth,
@@ -178,6 +191,17 @@ std::vector<Command> SettingsCommands() {
        .details = "Garbage collection is not capped, because writes would stall.",
        .example = "mgmtConfig backgroundLimit 50M",
        .run = SetBackgroundLimit},
+      {.pattern = "mgmtConfig defragmentationBudget PERCENT",
+       .summary = "Set how much each disk may write per day to defragment itself",
+       .values = {{.word = "PERCENT",
+                   .value = "PERCENT",
+                   .kind = Kind::kNumber,
+                   .help = "Of the disk's size; initially 10. 0 turns defragmentation off.",
+                   .max = 1000}},
+       .details = "A disk saves up to twice its size, and starts with that. governor status shows "
+                  "what is left. Needs feature level 6.",
+       .example = "mgmtConfig defragmentationBudget 30",
+       .run = SetDefragmentationBudget},
   };
 }
 

@@ -84,6 +84,7 @@ void Fill(FakeAdmin&, const ForgottenListRequest&, ForgottenListAnswer& answer) 
 void Fill(FakeAdmin&, const SettingsListRequest&, SettingsListAnswer& answer) {
   answer.mutable_settings()->set_rebuild_delay_seconds(600);
   answer.mutable_settings()->set_rebuild_deadline_seconds(86400);
+  answer.mutable_settings()->set_defragmentation_budget_percent(10);
 }
 void Fill(FakeAdmin&, const ServiceListRequest&, ServiceListAnswer& answer) { answer = Services(); }
 void Fill(FakeAdmin&, const DiskListRequest&, DiskListAnswer& answer) { answer = Disks(); }

@@ -46,6 +46,14 @@ GovernorStatusAnswer WorkOfGovernor() {
   cleaning.set_left_bytes(kGiB);
   answer.mutable_rebuild_deadline()->set_left_seconds(600);
   answer.mutable_rebuild_deadline()->set_min_bytes_per_second(kGiB / 128);
+  answer.set_defragmentation_budget_percent(10);
+  for (const uint32_t id : {101, 201, 301}) {
+    DiskDefragmentation& disk = *answer.add_defragmentation();
+    disk.set_disk(id);
+    disk.set_state(id == 201 ? DiskDefragmentation::BUDGET_SPENT : DiskDefragmentation::DISK_BUSY);
+    disk.set_budget_bytes(id == 201 ? kGiB / 4 : 150 * kGiB);
+    disk.set_budget_max_bytes(200 * kGiB);
+  }
   return answer;
 }
 

@@ -219,6 +219,8 @@ void Admin::Call(const SettingsListRequest&, Done<SettingsListAnswer> done) {
       static_cast<uint64_t>(leader_.disk_losses().rebuild_delay().millis() / 1000));
   settings.set_rebuild_deadline_seconds(
       static_cast<uint64_t>(metadata::RebuildDeadlineOf(state()).millis() / 1000));
+  if (const auto percent = metadata::DefragmentationBudgetOf(state()))
+    settings.set_defragmentation_budget_percent(*percent);
   settings.set_trash_retention_seconds(state().cluster().settings().trash_retention_seconds());
   settings.set_shared_metadata_budget_bytes(
       state().cluster().settings().shared_metadata_budget_bytes());

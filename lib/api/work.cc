@@ -69,6 +69,24 @@ std::array<WorkSum, 3> CopiesOf(const metadata::State& state, const metadata::Li
   return kinds;
 }
 
+void AddDefragmentation(const metadata::State& state, const metadata::LiveView& live,
+                        GovernorStatusAnswer& answer) {
+  const std::optional<uint32_t> percent = metadata::DefragmentationBudgetOf(state);
+  if (!percent) return;
+  answer.set_defragmentation_budget_percent(*percent);
+  WorkSum sum{"defragmentation"};
+  for (const auto& [id, record] : state.disks()) {
+    const DiskRoom* room = live.room(record.disk().id());
+    if (room == nullptr || record.disk().state() != Disk::UP || !room->has_defragmentation())
+      continue;
+    DiskDefragmentation& disk = *answer.add_defragmentation() = room->defragmentation();
+    disk.set_disk(room->disk());
+    if (metadata::IsDefragmenting(disk))
+      sum.AddOfDisk(disk.disk(), disk.done_bytes(), disk.left_bytes(), disk.bytes_per_second());
+  }
+  sum.AddTo(answer);
+}
+
 }  // namespace
 
 void Admin::Call(const GovernorStatusRequest&, Done<GovernorStatusAnswer> done) {
@@ -90,6 +108,7 @@ void Admin::Call(const GovernorStatusRequest&, Done<GovernorStatusAnswer> done) 
   }
   scrubs.AddTo(answer);
   cleaning.AddTo(answer);
+  AddDefragmentation(state(), live(), answer);
   const Duration deadline = metadata::RebuildDeadlineOf(state());
   const auto schedule = live().transfers().ScheduleFor(deadline, clock_.Now());
   if (schedule && deadline != Duration()) {

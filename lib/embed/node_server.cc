@@ -19,6 +19,7 @@
 #include "lib/embed/level_probe.h"
 #include "lib/embed/node_drives.h"
 #include "lib/embed/option_checks.h"
+#include "lib/env/posix/huge_pages.h"
 #include "lib/env/posix/posix_clock.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/env/posix/shared_port.h"
@@ -186,6 +187,7 @@ class NodeServer::Impl {
         .scrub_every = options_.scrub_every,
         .check_drives_every = Duration::Seconds(5),
         .keyring = keyring_.get(),
+        .arenas = &env::HugePages(),
     };
     if (options.clock_may_stand_still) {
       options_.log->Log(

@@ -147,6 +147,19 @@ Json JsonOf(const GovernorStatusAnswer& governor) {
                                {"minBytesPerSecond", deadline.min_bytes_per_second()},
                                {"lightLoad", deadline.light_load()}};
   }
+  if (governor.has_defragmentation_budget_percent()) {
+    Json disks = Json::array();
+    for (const DiskDefragmentation& disk : governor.defragmentation()) {
+      const std::string& state = DiskDefragmentation::State_Name(disk.state());
+      disks.push_back({{"id", disk.disk()},
+                       {"state", absl::StrReplaceAll(absl::AsciiStrToLower(state), {{"_", " "}})},
+                       {"remainingBytes", disk.left_bytes()},
+                       {"budgetBytes", disk.budget_bytes()},
+                       {"budgetMaxBytes", disk.budget_max_bytes()}});
+    }
+    json["defragmentation"] = {{"budgetPercent", governor.defragmentation_budget_percent()},
+                               {"disks", std::move(disks)}};
+  }
   return json;
 }
 

@@ -65,5 +65,7 @@ inline constexpr uint32_t kWholeCopyLevel = 6;
 inline constexpr uint32_t kAcceptedRisksLevel = 6;
 // The leader offers the lead to a daemon that would serve more after a cut.
 inline constexpr uint32_t kHandoverLevel = 6;
+// Disks copy fragmented ranges together while they rest.
+inline constexpr uint32_t kDefragmentationLevel = 6;
 
 }  // namespace storpool::model

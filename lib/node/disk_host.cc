@@ -129,6 +129,7 @@ DiskHost::DiskHost(Services& services, const ChainContext& context,
   const chunkstore::StoreIdentity& identity = store_->identity();
   own_ = {identity.disk, identity.store, identity.incarnation};
   metadata_copy_ = std::make_unique<chunkstore::CopyStore>(*store_, services_.pool);
+  defragmentation_ = std::make_unique<Defragmentation>(services_, *this);
   store_->SetEvents(this);
   drive_.set_last_copies([this] { return CountLastCopies(); });
   FollowClusterLevel();

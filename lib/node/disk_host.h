@@ -20,6 +20,7 @@
 #include "lib/chunkstore/copy_store.h"
 #include "lib/directory/directory.h"
 #include "lib/node/chain_host.h"
+#include "lib/node/defragmentation.h"
 #include "lib/node/node_options.h"
 #include "lib/node/scan_queue.h"
 #include "lib/node/scrubber.h"
@@ -61,6 +62,7 @@ class DiskHost : private chunkstore::StoreEvents {
     scrubber_ = std::make_unique<Scrubber>(services_, context_, *this, every, check_every);
   }
   Scrubber& scrubber() { return *scrubber_; }
+  Defragmentation& defragmentation() { return *defragmentation_; }
 
   DiskId id() const { return own_.disk; }
   const chain::OwnDisk& own() const { return own_; }
@@ -159,6 +161,7 @@ class DiskHost : private chunkstore::StoreEvents {
   std::vector<Waiter> waiters_;
   TrimWait trim_wait_;
   std::unique_ptr<Scrubber> scrubber_;
+  std::unique_ptr<Defragmentation> defragmentation_;
   std::unique_ptr<chunkstore::CopyStore> metadata_copy_;
   // Last, so that it goes first: nothing is called any more while the others go.
   std::unique_ptr<chunkstore::ChunkStore> store_;

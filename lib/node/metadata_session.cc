@@ -370,6 +370,7 @@ void MetadataSession::Beat() {
     if (grown_bytes >= kSegmentBytes) room.set_grown_bytes(grown_bytes);
     disk->scrubber().CountDamageMet();
     disk->scrubber().Report(room);
+    disk->defragmentation().OnHeartbeat(room);
     ReportCopies(*disk, room);
     ReportStored(*disk, *room.mutable_stored());
     if (const auto health = disk->given().health()) *room.mutable_health() = *health;

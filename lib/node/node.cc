@@ -29,6 +29,8 @@ Node::Impl::Impl(NodeOptions options, env::Reactor& reactor, env::Network& netwo
     : options_(std::move(options)),
       reactor_(reactor),
       network_(network),
+      pool_(options_.arenas),
+      request_pool_(options_.arenas),
       graveyard_(reactor),
       services_{.reactor = reactor,
                 .pool = pool_,
@@ -358,6 +360,7 @@ void Node::Impl::CloseAll() {
   if (closing_.empty()) return Finish(close_status_);
   for (const size_t place : std::set<size_t>(closing_)) {
     disks_[place]->scrubber().Stop();
+    disks_[place]->defragmentation().Stop();
     disks_[place]->store().Close(
         [this, place, alive = std::weak_ptr<bool>(alive_)](const absl::Status& status) {
           if (!alive.expired()) OnClosed(place, status);

@@ -102,6 +102,7 @@ struct NodeOptions {
   DriveBay* bay = nullptr;           // outlives the node; nullptr: its disks stay as they are
   Siblings* siblings = nullptr;      // outlives the node; nullptr: it has no other reactor
   const Keyring* keyring = nullptr;  // outlives the node; on connections it replaces `secret`
+  const ArenaSource* arenas = nullptr;  // for its large buffers; nullptr: the heap
 };
 
 // For tests, status and tools. `replica` is valid until the node's next turn.

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 
 #include "lib/base/types.h"
 #include "lib/env/reactor.h"
@@ -28,6 +29,11 @@ class Throttle {
   // With each read or write of a client.
   void OnClient(Instant now) { clients_until_ = now + kClientsLinger; }
 
+  // The wear budget of each disk, per day; none: metadata does not know defragmenting at rest.
+  std::optional<uint32_t> defragmentation_percent() const {
+    if (!order_.has_defragmentation_budget_percent()) return std::nullopt;
+    return order_.defragmentation_budget_percent();
+  }
   // If not, disks do as much at once as they can.
   bool is_tight() const { return RateFor(/*is_last_copy=*/false) != 0; }
   // How long the disk's next step must wait, as things stand.

@@ -31,6 +31,7 @@ constexpr std::pair<std::string_view, NeededLevel> kNewerFields[] = {
     {"storpool.VolumeUpdateRequest.is_public", {5, "public"}},
     {"storpool.VolumeUpdateRequest.cancel_move", {5, "cancelMove"}},
     {"storpool.VolumeUpdateRequest.discard_writes", {5, "discardWrites"}},
+    {"storpool.ClusterSettings.defragmentation_budget_percent", {6, "defragmentationBudget"}},
     {"storpool.ClusterSettings.shared_metadata_budget_bytes", {6, "sharedMetadataBudget"}},
     {"storpool.HostEnrollRequest.force", {6, "replace"}},
     {"storpool.HostEnrollRequest.replaces", {6, "replace"}},

@@ -29,6 +29,14 @@ StatusAnswer StatusOf(Cluster& cluster) {
   return *std::move(status);
 }
 
+GovernorStatusAnswer GovernorOf(Cluster& cluster) {
+  absl::StatusOr<GovernorStatusAnswer> governor;
+  cluster.metadata().admin().Call(GovernorStatusRequest(),
+                                  [&governor](auto said) { governor = std::move(said); });
+  SP_CHECK(governor.ok());
+  return *std::move(governor);
+}
+
 absl::Status AwaitHealthyStatus(Cluster& cluster) {
   Instant next;
   return AwaitThat(cluster, "status says healthy", [&] {

@@ -21,6 +21,7 @@ absl::Status AwaitThat(Cluster& cluster, const std::string& what,
 
 // Metadata must have a leader.
 StatusAnswer StatusOf(Cluster& cluster);
+GovernorStatusAnswer GovernorOf(Cluster& cluster);
 
 // Until `status` says "healthy".
 absl::Status AwaitHealthyStatus(Cluster& cluster);

@@ -10,6 +10,12 @@
 namespace storpool::sim {
 namespace {
 
+constexpr chunkstore::FragmentLimits kAnyTwoFragments = {.seek_min = Duration(),
+                                                         .blocks_min = 2,
+                                                         .fragments_max = 1,
+                                                         .read_fragments_max = 1,
+                                                         .small_writes_min = 1};
+
 constexpr Duration kLook = Duration::Millis(5);
 constexpr Duration kSetUpTime = Duration::Seconds(60);
 constexpr ClientId kReader(2);
@@ -66,6 +72,7 @@ Cluster::Cluster(ClusterOptions options)
   site_.dashboards = options_.dashboards;
   if (options_.scrubs) site_.scrub_every = Duration::Seconds(10);
   if (options_.cleaning) site_.used_segments_max = 14;
+  if (options_.defragments_eagerly) site_.fragments = kAnyTwoFragments;
   if (options_.small_indexes) {
     site_.index_limits = {.memory_table_bytes = 8192,
                           .backlog_rows = 1024,

@@ -39,6 +39,8 @@ constexpr auto kFeatureRows = [] {
       {kSmallIndexes, "small-indexes", 40, "indexes live on the devices; reads of devices"},
       {kCleaning, "cleaning", 35, "garbage is collected all the time; KiB freed"},
       {kHardDisks, "hard-disks", 35, "disks are rotational; KiB defragmented"},
+      {kDefragmentation, "defragmentation", 50, "any two fragments are copied at rest; KiB copied",
+       {}, kNewest},
       {kScrubs, "scrubs", 25, "disks are scrubbed all the time; steps"},
       {kJournals, "journals", 45, "most disks have flash journals; writes to them", {}, kNewest},
       {kEncryption, "encryption", 55, "most disks are encrypted; disks unlocked", {}, kNewest},

@@ -35,6 +35,7 @@ enum class Feature : uint8_t {
   kSmallIndexes,
   kCleaning,
   kHardDisks,
+  kDefragmentation,
   kScrubs,
   kJournals,
   kEncryption,

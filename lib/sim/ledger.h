@@ -49,6 +49,14 @@ class Ledger {
     cleaned_bytes_ += cleaned_bytes;
     defragmented_bytes_ += defragmented_bytes;
   }
+  struct AtRest {
+    uint64_t copied_bytes = 0, written_bytes = 0;
+  };
+  void DefragmentedAtRest(DiskId disk, uint64_t copied_bytes, uint64_t written_bytes) {
+    at_rest_[disk].copied_bytes += copied_bytes;
+    at_rest_[disk].written_bytes += written_bytes;
+  }
+  const std::map<DiskId, AtRest>& defragmented_at_rest() const { return at_rest_; }
   // Somebody has put another disk in its place, or an older copy of it.
   void Replaced(DiskId disk);
 
@@ -154,6 +162,7 @@ class Ledger {
   std::set<DiskId> rolled_back_;
   uint64_t voided_ = 0;
   uint64_t scrub_steps_ = 0;
+  std::map<DiskId, AtRest> at_rest_;  // in all lives
   uint64_t cleaned_bytes_ = 0;
   uint64_t defragmented_bytes_ = 0;
   absl::Status verdict_;

@@ -49,6 +49,7 @@ class OneRun {
   absl::Status ReadClone();
   absl::Status ReadSnapshots();
   absl::Status AwaitMoves();
+  absl::Status AwaitDefragmentation();
   absl::Status AtRest();
   absl::Status Verdicts();
 

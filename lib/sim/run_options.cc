@@ -44,6 +44,7 @@ ClusterOptions OptionsOf(const RunOptions& options, SharedVolume& shared) {
   cluster.small_indexes = on.Has(kSmallIndexes);
   cluster.cleaning = on.Has(kCleaning);
   cluster.hard_disks = on.Has(kHardDisks);
+  cluster.defragments_eagerly = on.Has(kDefragmentation);
   cluster.encrypted = on.Has(kEncryption);
   cluster.disks_grow = on.Has(kGrownDisks);
   cluster.keyrings = on.HasAny({kRotation, kRestrictedHosts});

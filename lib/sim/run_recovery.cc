@@ -131,6 +131,39 @@ absl::Status OneRun::AwaitMoves() {
   return absl::DeadlineExceededError(text);
 }
 
+// Without load, `governor status` must come to show no such work, and no disk that waits for
+// clients. Older images and new drives bring their own budgets, so only the others are held to
+// theirs.
+absl::Status OneRun::AwaitDefragmentation() {
+  if (!Has(kDefragmentation)) return {};
+  GovernorStatusAnswer governor;
+  const auto has_ended = [](const DiskDefragmentation& disk) {
+    return disk.state() == DiskDefragmentation::BUDGET_SPENT ||
+           (disk.state() == DiskDefragmentation::DONE && disk.left_bytes() == 0);
+  };
+  if (!cluster_.Await(kHealTime, [&] {
+        if (!cluster_.metadata().ready()) return false;
+        governor = GovernorOf(cluster_);
+        return governor.defragmentation_size() > 0 &&
+               std::ranges::all_of(governor.defragmentation(), has_ended);
+      })) {
+    return absl::DeadlineExceededError("defragmentation does not end: " +
+                                       governor.ShortDebugString());
+  }
+  if (Has(kRollbacks) || Has(kDiskDeath) || Has(kIncident)) return {};
+  const auto& done = cluster_.site().ledger.defragmented_at_rest();
+  for (const DiskDefragmentation& disk : governor.defragmentation()) {
+    const auto known = done.find(DiskId(static_cast<uint16_t>(disk.disk())));
+    const uint64_t written_bytes = known == done.end() ? 0 : known->second.written_bytes;
+    // The last step may cost more than was left, and each crash may forget such an excess.
+    const uint64_t allowed_bytes = disk.budget_max_bytes() + disk.budget_max_bytes() / 4;
+    if (written_bytes + disk.budget_bytes() <= allowed_bytes) continue;
+    return absl::InternalError(absl::StrCat("defragmentation has written ", written_bytes,
+                                            " bytes, and reports ", disk.ShortDebugString()));
+  }
+  return {};
+}
+
 absl::Status OneRun::AtRest() {
   SP_RETURN_IF_ERROR(AwaitMoves());
   SP_RETURN_IF_ERROR(ReadClone());
@@ -149,6 +182,7 @@ absl::Status OneRun::AtRest() {
     SP_RETURN_IF_ERROR(waited_);
     return absl::DeadlineExceededError("requests do not end, or the volume is not attached");
   }
+  SP_RETURN_IF_ERROR(AwaitDefragmentation());
   for (Workload* load : cluster_.loads()) load->ReadEverything();
   if (!cluster_.Await(kDrainTime, drained)) {
     return absl::DeadlineExceededError("the last reads do not end");

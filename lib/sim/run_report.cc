@@ -38,6 +38,8 @@ void OneRun::CountWork(RunCounts& counts) {
   work[kSmallIndexes] = cluster_.site().traffic.device_reads;
   work[kCleaning] = cluster_.site().ledger.cleaned_bytes() >> 10;
   work[kHardDisks] = cluster_.site().ledger.defragmented_bytes() >> 10;
+  for (const auto& [disk, at_rest] : cluster_.site().ledger.defragmented_at_rest())
+    work[kDefragmentation] += at_rest.copied_bytes >> 10;
   work[kScrubs] = cluster_.site().ledger.scrub_steps();
   work[kSnapshots] = counts.snapshots.checked;
   work[kGroups] = work[kGroupsAcrossClients] = counts.snapshots.made;

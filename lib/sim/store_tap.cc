@@ -91,6 +91,18 @@ void LedgerStore::Inspect(chunkstore::InspectOp* op) {
   StoreTap::Inspect(op);
 }
 
+void LedgerStore::Defragment(chunkstore::DefragmentOp* op) {
+  defragmenting_ = op;
+  copy_bytes_max = op->copy_bytes_max;
+  StoreTap::Defragment(this);
+}
+
+void LedgerStore::OnDone() {
+  ledger_.DefragmentedAtRest(disk_, copied_bytes, copied_bytes > 0 ? written_bytes : 0);
+  *defragmenting_ = static_cast<const chunkstore::DefragmentOp&>(*this);
+  defragmenting_->OnDone();
+}
+
 void LedgerStore::OnDurable(uint64_t position) {
   ledger_.Durable(disk_, position);
   const chunkstore::StoreUsage before = std::exchange(counted_, usage());
@@ -101,14 +113,15 @@ void LedgerStore::OnDurable(uint64_t position) {
 
 node::OpenStore OpenTapped(Ledger& ledger, WrapStore wrap,
                            std::optional<chunkstore::IndexLimits> limits,
-                           uint32_t used_segments_max) {
+                           uint32_t used_segments_max, chunkstore::FragmentLimits fragments) {
   return
-      [&ledger, limits, used_segments_max, wrap = std::move(wrap)](
+      [&ledger, limits, used_segments_max, fragments, wrap = std::move(wrap)](
           chunkstore::ChunkStore::Options options, const chunkstore::ClusterUuid& cluster,
           absl::AnyInvocable<void(absl::StatusOr<std::unique_ptr<chunkstore::ChunkStore>>)> done) {
         options.limits = limits;
         options.checks_moves = true;
         options.used_segments_max = used_segments_max;
+        options.fragments = fragments;
         chunkstore::ChunkStore::Open(
             options, cluster,
             [&ledger, wrap, done = std::move(done)](

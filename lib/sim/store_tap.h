@@ -74,6 +74,7 @@ class StoreTap : public chunkstore::ChunkStore {
   const std::map<LineageId, model::Line>& lines() const override { return inner_->lines(); }
   void Inspect(chunkstore::InspectOp* op) override { inner_->Inspect(op); }
   void InspectAgain(chunkstore::InspectOp* op) override { inner_->InspectAgain(op); }
+  void Defragment(chunkstore::DefragmentOp* op) override { inner_->Defragment(op); }
   uint64_t DataBlocksOf(ChainId chain) const override { return inner_->DataBlocksOf(chain); }
   ChunkIndex SeekData(const ChunkKey& from) const override { return inner_->SeekData(from); }
   std::optional<std::pair<ChunkKey, ChainId>> NextChunk(const ChunkKey& from) const override {
@@ -133,7 +134,9 @@ class StoreTap : public chunkstore::ChunkStore {
 };
 
 // Tells the ledger what passes.
-class LedgerStore final : public StoreTap, private chunkstore::StoreEvents {
+class LedgerStore final : public StoreTap,
+                          private chunkstore::StoreEvents,
+                          private chunkstore::DefragmentOp {
  public:
   LedgerStore(std::unique_ptr<chunkstore::ChunkStore> inner, Ledger& ledger)
       : StoreTap(std::move(inner)), ledger_(ledger), disk_(identity().disk) {}
@@ -150,8 +153,10 @@ class LedgerStore final : public StoreTap, private chunkstore::StoreEvents {
   uint64_t AppendLine(const model::Line& line) override;
   void SetCommitted(ChainId chain, Version committed) override;
   void Inspect(chunkstore::InspectOp* op) override;
+  void Defragment(chunkstore::DefragmentOp* op) override;
 
  private:
+  void OnDone() override;
   void OnDurable(uint64_t position) override;
   void OnFailed(const absl::Status& status) override { events_->OnFailed(status); }
   void OnRoom() override { events_->OnRoom(); }
@@ -161,6 +166,7 @@ class LedgerStore final : public StoreTap, private chunkstore::StoreEvents {
   Ledger& ledger_;
   const DiskId disk_;
   chunkstore::StoreEvents* events_ = nullptr;
+  chunkstore::DefragmentOp* defragmenting_ = nullptr;
   chunkstore::StoreUsage counted_;  // as the ledger was last told
   std::set<LineageId> gone_;        // their dropped lines were appended in this life
 };
@@ -171,6 +177,6 @@ using WrapStore =
 // Opens stores under the ledger's eyes, with `wrap`, if any, on top.
 node::OpenStore OpenTapped(Ledger& ledger, WrapStore wrap,
                            std::optional<chunkstore::IndexLimits> limits,
-                           uint32_t used_segments_max);
+                           uint32_t used_segments_max, chunkstore::FragmentLimits fragments);
 
 }  // namespace storpool::sim

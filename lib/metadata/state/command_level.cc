@@ -141,6 +141,8 @@ uint32_t LevelOfFields(const Command& command) {
   needs(model::kHostsLevel,
         command.node_joined().host_slot() != 0 || command.client_joined().host_slot() != 0 ||
             !command.node_joined().host().empty() || !command.client_joined().host().empty());
+  needs(model::kDefragmentationLevel,
+        command.update_settings().has_defragmentation_budget_percent());
   needs(model::kRebuildDeadlineLevel, command.update_settings().has_rebuild_deadline_seconds());
   needs(model::kTrashLevel, command.update_settings().has_trash_retention_seconds() ||
                                 command.delete_volume().has_trash());

@@ -27,6 +27,8 @@ FromMetadata PaceOrders::Order() const {
   order.set_bytes_per_second(governor.pace());
   order.set_clients_are_active(governor.clients_are_active(context_.Now()));
   order.set_hold(governor.holds());
+  if (const auto percent = DefragmentationBudgetOf(context_.state))
+    order.set_defragmentation_budget_percent(*percent);
   if (rebuild_) *order.mutable_rebuild() = *rebuild_;
   return message;
 }
@@ -46,18 +48,20 @@ void PaceOrders::Tick(Instant now) {
   }
   for (const auto& [id, record] : context_.state.disks()) {
     const DiskRoom* room = live.room(record.disk().id());
-    if (room == nullptr || record.disk().state() != Disk::UP || !IsScrubbing(room->scrub()))
-      continue;
-    is_busy = true;
-    fastest = std::max(fastest, room->scrub().bytes_per_second());
+    if (room == nullptr || record.disk().state() != Disk::UP) continue;
+    uint64_t rate = room->defragmentation().bytes_per_second();
+    if (IsScrubbing(room->scrub())) rate += room->scrub().bytes_per_second();
+    is_busy = is_busy || IsScrubbing(room->scrub()) || IsDefragmenting(room->defragmentation());
+    fastest = std::max(fastest, rate);
   }
   // Small chains are copied between two reports.
   live.governor().Tick(is_busy || (rebuild_ && fastest > 0), fastest, now);
   const bool has_work = live.governor().has_work();
   if (!has_work) live.activities().ForgetCopies();
   const FromMetadata order = Order();
-  const uint64_t limit = order.pace().limit_bytes_per_second();
-  const bool is_news = std::exchange(told_limit_, limit) != limit;
+  const Settings settings{order.pace().limit_bytes_per_second(),
+                          DefragmentationBudgetOf(context_.state)};
+  const bool is_news = std::exchange(told_, settings) != settings;
   if (std::exchange(had_work_, has_work) || has_work || is_news)
     context_.peers.SendToAllNodes(order);
 }

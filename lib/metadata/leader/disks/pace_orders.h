@@ -2,11 +2,12 @@
 // governor's pace (design 6.10).
 //
 // Always holds: an order goes out each second while there is work in the background, else only when
-// the operator's limit is news.
+// the operator's settings are news.
 #pragma once
 
 #include <cstdint>
 #include <optional>
+#include <utility>
 
 #include "lib/metadata/leader/core/context.h"
 
@@ -21,6 +22,8 @@ class PaceOrders {
   void Tick(Instant now);
 
  private:
+  using Settings = std::pair<uint64_t, std::optional<uint32_t>>;  // the limit, the wear budget
+
   FromMetadata Order() const;
   void WatchTransfers(Instant now);
   void SampleGrowth(Instant now);
@@ -30,7 +33,7 @@ class PaceOrders {
   uint64_t watched_version_ = 0;  // of the state
   std::optional<RebuildPace> rebuild_;
   bool had_work_ = false;
-  uint64_t told_limit_ = 0;
+  Settings told_;
 };
 
 }  // namespace storpool::metadata

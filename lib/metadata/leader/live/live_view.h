@@ -75,6 +75,10 @@ inline bool IsScrubbing(const DiskScrub& scrub) {
   return scrub.began_seconds() != 0 && scrub.paused_seconds() == 0;
 }
 
+inline bool IsDefragmenting(const DiskDefragmentation& disk) {
+  return disk.state() == DiskDefragmentation::WORKING && disk.left_bytes() > 0;
+}
+
 // From this share of its space on, operators and iSCSI initiators are warned about a disk.
 inline constexpr uint32_t kDiskFillingPercent = 85;
 

@@ -8,10 +8,12 @@
 #include "lib/metadata/leader/live/live_view.h"
 #include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/state.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
 namespace {
 
+constexpr uint32_t kDefragmentationPercentDefault = 10;
 constexpr Duration kRebuildDeadlineDefault = Duration::Seconds(int64_t{24} * 3600);
 // A session that has lasted this long is not one of a series that keeps failing.
 constexpr Duration kStableSession = Duration::Seconds(15);
@@ -71,6 +73,13 @@ std::vector<Transfer> TransfersOf(const State& state, const LiveView& live) {
     }
   }
   return transfers;
+}
+
+std::optional<uint32_t> DefragmentationBudgetOf(const State& state) {
+  if (state.cluster_level() < model::kDefragmentationLevel) return std::nullopt;
+  const ClusterSettings& settings = state.cluster().settings();
+  return settings.has_defragmentation_budget_percent() ? settings.defragmentation_budget_percent()
+                                                       : kDefragmentationPercentDefault;
 }
 
 Duration RebuildDeadlineOf(const State& state) {

@@ -37,6 +37,8 @@ std::vector<Transfer> TransfersOf(const State& state, const LiveView& live);
 
 // The setting, or its default; zero: none.
 Duration RebuildDeadlineOf(const State& state);
+// In percent of a disk per day; none below the feature level that defragments.
+std::optional<uint32_t> DefragmentationBudgetOf(const State& state);
 
 class TransferWatch {
  public:

@@ -17,6 +17,7 @@ constexpr uint64_t kPatienceSecondsMax = uint64_t{365} * 24 * 3600;
 constexpr size_t kMaintenanceTextBytesMax = 200;
 // With less a resync could not keep up with a step a second of a hard disk.
 constexpr uint64_t kBackgroundLimitMin = 1u << 20;
+constexpr uint32_t kDefragmentationPercentMax = 1000;
 
 // False: it was not in maintenance.
 bool EraseMaintenance(ClusterRecord& cluster, uint32_t node) {
@@ -41,6 +42,10 @@ absl::Status Apply(Records& r, const ClusterSettings& c, Outcome& out) {
   const uint64_t limit = c.background_limit_bytes_per_second();
   if (limit != 0 && limit < kBackgroundLimitMin) {
     return InvalidParam("the background limit must be at least 1 MiB per second, or unlimited");
+  }
+  if (c.defragmentation_budget_percent() > kDefragmentationPercentMax) {
+    return InvalidParam(absl::StrCat("the defragmentation budget must be at most ",
+                                     kDefragmentationPercentMax, " percent of a disk per day"));
   }
   ClusterRecord cluster = r.cluster;
   cluster.mutable_settings()->MergeFrom(c);
