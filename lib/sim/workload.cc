@@ -174,7 +174,8 @@ void Workload::Begin(std::unique_ptr<Op> op) {
       ++counts_.reads;
       o.memory.resize(o.size_bytes, 0xee);
       o.target = o.memory;
-      o.direct = options_.direct_reads && !random_.OneIn(1, 10);
+      // Once the load has stopped all are direct, so that a test can tell where they must go.
+      o.direct = options_.direct_reads && (!random_.OneIn(1, 10) || !running_);
       o.id = history_.ReadBegan(o.first_sector(), o.sectors());
       break;
     case block::BlockOp::kWrite: {
