@@ -36,7 +36,7 @@ bool RestDefragmenter::has_work() const {
 }
 
 uint64_t RestDefragmenter::left_bytes() const {
-  return core_.index.chunks().fragmented_ranges() * kRangeBytes;
+  return core_.index.chunks().fragmented_ranges() * kRangeBytes + step_bytes_;
 }
 
 uint64_t RestDefragmenter::BackgroundBytesWritten() const {
@@ -80,6 +80,7 @@ Task RestDefragmenter::Step() {
 
 void RestDefragmenter::EndStep() {
   DefragmentOp* const op = std::exchange(op_, nullptr);
+  step_bytes_ = 0;
   op->lacks_space = op->lacks_space && !core_.has_spare_segments();
   op->written_bytes = BackgroundBytesWritten() - written_before_step_;
   core_.Wake();
@@ -160,6 +161,7 @@ Task RestDefragmenter::CopyNextRange() {
   if (spread) {
     chunks.SetFragmentedRanges(*chunk, std::max<uint32_t>(chunk->fragmented_ranges, 1) - 1);
     chunk->read_ranges &= ~BitOfRange(next_range_);
+    step_bytes_ += kRangeBytes;
     co_return co_await Copy(*std::move(spread), choice);
   }
   below_layer_ = UINT32_MAX;

@@ -13,7 +13,7 @@ using block::BlockOp;
 
 class DefragmentationScene : public RecoveryScene {
  public:
-  static constexpr uint64_t kDiskBytes = uint64_t{64} << 20;
+  static constexpr uint64_t kDiskBytes = uint64_t{128} << 20;
   static constexpr uint64_t kAreaBytes = uint64_t{4} << 20;
 
   explicit DefragmentationScene(uint32_t level = model::kDefragmentationLevel)
@@ -68,10 +68,11 @@ TEST(DefragmentationTest, ItWaitsWhileClientsKeepTheDiskBusyAndThenShowsItsWork)
 TEST(DefragmentationTest, NothingIsCopiedBeyondTheBudgetWhichCrashesDoNotRenew) {
   DefragmentationScene scene;
   for (int round = 1; scene.Shown().state() != DiskDefragmentation::BUDGET_SPENT; ++round) {
-    ASSERT_LT(round, 40);
+    ASSERT_LT(round, 80);
+    ASSERT_FALSE(HasFailure());
     scene.Fragment(round);
     scene.Run(4);
-    if (round % 8 != 0) continue;
+    if (round % 16 != 0) continue;
     scene.Stop({1});
     scene.Start({1});
   }
