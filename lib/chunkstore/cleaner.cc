@@ -42,18 +42,17 @@ Task Cleaner::Run() {
   while (core_.ok()) {
     co_await core_.Rest();
     if (defragmenter_.busy()) SP_RETURN_CO(co_await defragmenter_.Write());
-    SP_RETURN_CO(co_await CleanIfKicked());
+    if (kicked_) SP_RETURN_CO(co_await Clean());
     if (!rest_defragmenter_.busy()) continue;
     SP_RETURN_CO(co_await rest_defragmenter_.Step());
     Kick();
-    SP_RETURN_CO(co_await CleanIfKicked());
+    if (kicked_) SP_RETURN_CO(co_await Clean());
     rest_defragmenter_.EndStep();
   }
   co_return core_.failure;
 }
 
-Task Cleaner::CleanIfKicked() {
-  if (!kicked_) co_return absl::OkStatus();
+Task Cleaner::Clean() {
   SP_RETURN_CO(co_await Rounds());
   defragmenter_.Clear();  // It may be minutes old.
   kicked_ = false;

@@ -45,7 +45,7 @@ class Cleaner {
   };
 
   bool NeedsSpace() const;
-  Task CleanIfKicked();
+  Task Clean();
   Task Rounds();
   Task MakeSpace();
   void ForgetEmptyVictims();

@@ -125,7 +125,7 @@ PLANTED = [
     ("function-length", {"lib/chain/step_test.cc": "TEST(A, B) {" + LONG_FUNCTION[14:]}),
     ("function-length", {"tests/lint/x.py": "def f():\n" + "    x = 1\n" * 70}),
     ("systemd-command", {"lib/chain/step.cc": 'const char* s = "run systemctl restart x";\n'}),
-    ("own-optimization", {"lib/chain/BUILD.bazel": 'cc_library(copts = ["-O1"])\n'}),
+    ("own-optimization", {"tools/x/BUILD.bazel": 'cc_library(copts = ["-O1"])\n'}),
     ("file-length", {"lib/chain/step.cc": "int x;\n" * 500}),
     ("line-length", {"lib/chain/step.cc": "int x;" + " " * 90 + "int y;\n"}),
     ("trailing-space", {"lib/chain/step.cc": "int x; \n"}),
