@@ -14,6 +14,7 @@
 #include "cli/words/help.h"
 #include "cli/words/parser.h"
 #include "cli/words/rewording.h"
+#include "cli/words/walk.h"
 #include "lib/json/changes.h"
 #include "lib/remedy/remedy.h"
 #include "lib/server/process/program.h"
@@ -74,12 +75,20 @@ absl::Status WithSuggestion(const absl::Status& parse_error, const std::vector<W
                    std::string(topic->terms.front()), "\""));
 }
 
+// Then the mistake lies behind these words, as in a wrong value of a setting that exists.
+bool BeginsACommand(const std::vector<Word>& words, size_t count) {
+  if (words.size() < count) return false;
+  const std::vector<Command>& commands = AllCommands();
+  return Walk(commands).Take({words.begin(), words.begin() + static_cast<ptrdiff_t>(count)}).ok();
+}
+
 // Words that are no command, as `status` says: wrong ones, or StorPool's for what is not here.
 int ReportUnknown(const absl::Status& status, const std::vector<Word>& words, Form form,
                   World& world, const std::string& where) {
   const std::vector<Command> absent = AbsentCommands();
   const absl::StatusOr<Parsed> parsed = Parse(absent, words);
-  if (!parsed.ok()) return ReportUsage(WithSuggestion(status, words), words, form, world, where);
+  if (!parsed.ok() || BeginsACommand(words, PatternWords(*parsed->command).size()))
+    return ReportUsage(WithSuggestion(status, words), words, form, world, where);
   const std::string why(parsed->command->summary);
   return ReportFailure(absl::UnimplementedError(why), words, form, world, where);
 }

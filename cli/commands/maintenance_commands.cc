@@ -196,8 +196,8 @@ std::vector<Command> SettingsCommands() {
        .values = {{.word = "PERCENT",
                    .value = "PERCENT",
                    .kind = Kind::kNumber,
-                   .help = "Of the disk's size, up to 1000; initially 10. 0 turns it off.",
-                   .max = UINT32_MAX}},
+                   .help = "Of the disk's size; initially 10. 0 turns defragmentation off.",
+                   .max = 1000}},
        .details = "A disk saves up to twice its size, and starts with that. governor status shows "
                   "what is left. Needs feature level 6.",
        .example = "mgmtConfig defragmentationBudget 30",
