@@ -13,6 +13,9 @@ namespace {
 constexpr uint32_t kBatchRequestsMax = 16;
 constexpr uint64_t kBatchBytesMax = uint64_t{1} << 20;
 constexpr uint64_t kPieceBytes = uint64_t{256} << 10;
+// Backups run beside guests every day, and nobody waits for them as for a restore.
+constexpr uint64_t kReadPieceBytes = uint64_t{128} << 10;
+constexpr uint64_t kReadCostFactor = 4;
 
 }  // namespace
 
@@ -34,7 +37,9 @@ class Batch::Request final : public block::BlockIo {
     }
   }
 
-  uint64_t cost_bytes() const { return std::min(size_bytes, kPieceBytes); }
+  uint64_t cost_bytes() const {
+    return read_.empty() ? std::min(size_bytes, kPieceBytes) : kReadCostFactor * size_bytes;
+  }
   void CopyOut() const {
     if (!read_.empty()) std::memcpy(data_, read_.data(), size_bytes);
   }
@@ -65,7 +70,9 @@ void Batch::StartMore() {
   while (!left_.empty() && requests_ < kBatchRequestsMax && request_bytes_ < kBatchBytesMax) {
     Transfer& next = left_.back();
     Transfer piece = next;
-    const uint64_t limit = next.op == Transfer::Op::kZero ? uint64_t{kChunkBytes} : kPieceBytes;
+    const uint64_t limit = next.op == Transfer::Op::kZero   ? uint64_t{kChunkBytes}
+                           : next.op == Transfer::Op::kRead ? kReadPieceBytes
+                                                            : kPieceBytes;
     piece.range.end = std::min(next.range.end, (next.range.begin / limit + 1) * limit);
     if (next.data != nullptr) next.data += piece.range.end - piece.range.begin;
     next.range.begin = piece.range.end;
