@@ -1,4 +1,5 @@
 """Uses the portable packages outside the checkout and on other systems; see README.md."""
+import json
 import os
 import shutil
 import subprocess
@@ -13,6 +14,7 @@ from tests.packages.bare_debian import make_base
 from tests.packages.installed_cluster import InstalledCluster, write_and_read
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "libstorpool/systems")
+IMAGE_PAGE = "docs/integrations/kubernetes.md"
 CHROOT = """mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"; mount --rbind /sys "$0/sys"
 mount --rbind "$0" "$0"; cd "$0"; /sbin/pivot_root . mnt; umount --lazy mnt
 exec env -i PATH=/usr/sbin:/usr/bin HOME=/root DEBIAN_FRONTEND=noninteractive bash -ec "$1"
@@ -164,6 +166,21 @@ class Packages(unittest.TestCase):
         inside(root, f"apt-get -qq update; {install} /packages/*.deb; storpoolctl --version\n"
                      f"{install} etcd-server python3-libnbd\n"
                      "cd /srv; python3 -m tests.packages.installed_cluster")
+
+    def test_the_image_is_made_on_debian_13(self):
+        root = self.work / "image"
+        fresh_debian_13(root)
+        shutil.copytree(self.packages, root / "packages")
+        run("cp", "--parents", "daemons/csi/image.py", root)
+        install, make, _ = manual.blocks(IMAGE_PAGE, "The image")[0].splitlines()
+        inside(root, f"apt-get -qq update; {install} -qq -y >/dev/null; {make}")
+        unpacked = self.work / "unpacked"
+        unpacked.mkdir()
+        run("tar", "-xf", root / "storpool-csi.tar", "-C", unpacked)
+        layer, = json.loads((unpacked / "manifest.json").read_text())[0]["Layers"]
+        run("tar", "-xf", unpacked / layer, "-C", unpacked)
+        run("chroot", unpacked, "/usr/bin/storpool_node", "--version")
+        self.assertIn(b"OpenSSL 3.5", next(unpacked.rglob("libcrypto.so.3")).read_bytes())
 
 
 class Source(unittest.TestCase):
