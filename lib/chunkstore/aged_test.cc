@@ -55,6 +55,7 @@ class AgedTest : public testing::Test, private ReadOp {
   // Returns the device reads for each of the first MiBs, without those of what follows a read.
   double ReadMibs(uint64_t count, const std::vector<LayerCut>& layers = {{LayerId(1)}}) {
     uint64_t reads = 0;
+    store_.set_seek_time(seek_time_);
     for (uint64_t mib = 0; mib < count; ++mib) {
       chunk = {LineageId(1), ChunkIndex(mib / 32)};
       line = ViewOf(chunk, layers);
@@ -69,6 +70,7 @@ class AgedTest : public testing::Test, private ReadOp {
       reads += store_.device().counters().reads - before;
       store_.Rest();
     }
+    store_.set_seek_time(Duration());
     return Ratio(reads, count);
   }
   double Record(const char* name, double value) {
@@ -83,6 +85,7 @@ class AgedTest : public testing::Test, private ReadOp {
   SparseMedium medium_;
   SparseStore store_{medium_};
   uint64_t mibs_ = 0;
+  Duration seek_time_;  // during ReadMibs
 
  private:
   void OnDone(const absl::Status& status) override {
@@ -160,15 +163,7 @@ TEST_F(AgedTest, ALayerThatHoldsLittleOfARangeIsNotCopied) {
 
 class AgedHardDiskTest : public AgedTest {
  protected:
-  AgedHardDiskTest() : AgedTest(/*rotational=*/true) {}
-  double ReadMibs(uint64_t count, const std::vector<LayerCut>& layers = {{LayerId(1)}}) {
-    store_.set_seek_time(seek_time_);
-    const double reads = AgedTest::ReadMibs(count, layers);
-    store_.set_seek_time(Duration());
-    return reads;
-  }
-
-  Duration seek_time_ = Duration::Millis(4);
+  AgedHardDiskTest() : AgedTest(/*rotational=*/true) { seek_time_ = Duration::Millis(4); }
 };
 
 TEST_F(AgedHardDiskTest, ReadsWriteNothingIfItOnlyClaimsToRotate) {

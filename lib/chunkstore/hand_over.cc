@@ -160,6 +160,8 @@ Task HandOver::SweepChunk(Index::Sweep sweep, bool by_line) {
     }
     hold.Release();
     core_.Wake();
+    // A write passes through several turns of each member, and would wait for a share of each.
+    if (core_.clients_write && core_.ok()) co_await core_.Yield();
     co_await core_.Pace(16);
   }
   --sweeps_;

@@ -54,6 +54,7 @@ bool RestDefragmenter::MayGoOn() const {
 Task RestDefragmenter::Step() {
   step_began_ = core_.reactor.Now();
   written_before_step_ = BackgroundBytesWritten();
+  logged_before_step_ = core_.log().bytes_written();
   op_->read_bytes = op_->copied_bytes = 0;
   op_->lacks_space = false;
   while (MayGoOn() && has_work()) {
@@ -82,7 +83,12 @@ void RestDefragmenter::EndStep() {
   DefragmentOp* const op = std::exchange(op_, nullptr);
   step_bytes_ = 0;
   op->lacks_space = op->lacks_space && !core_.has_spare_segments();
-  op->written_bytes = BackgroundBytesWritten() - written_before_step_;
+  // Clients who write meanwhile cause garbage collection too, and can keep it going for hours.
+  const auto copied = static_cast<double>(op->copied_bytes);
+  const auto logged = static_cast<double>(core_.log().bytes_written() - logged_before_step_);
+  const auto written = static_cast<double>(BackgroundBytesWritten() - written_before_step_);
+  const double caused = (written - copied) * copied / std::max(copied + logged, 1.0);
+  op->written_bytes = static_cast<uint64_t>(copied + std::max(caused, 0.0));
   core_.Wake();
   if (core_.ok() && !core_.closing) op->OnDone();
 }
@@ -176,7 +182,7 @@ Task RestDefragmenter::FindNext(ChunkKey key, uint64_t serial, uint32_t range, u
                                 std::optional<Spread>* spread) {
   spread->reset();
   for (Index::Hold hold(core_.cache);;) {
-    co_await core_.Pace(1);
+    co_await core_.Yield();  // It is never urgent.
     const Chunk* chunk = core_.index.chunks().Find(key);
     if (!core_.ok() || core_.closing || chunk == nullptr || chunk->serial != serial) break;
     uint32_t next = 0;

@@ -73,6 +73,7 @@ class RestDefragmenter {
   DefragmentOp* op_ = nullptr;
   Instant step_began_;
   uint64_t written_before_step_ = 0;
+  uint64_t logged_before_step_ = 0;
   uint64_t step_bytes_ = 0;  // of the ranges that it has begun: they are left until it ends
   std::optional<ChunkKey> pass_at_;
   std::vector<Choice> chosen_;  // during a pass a heap; then sorted, the next one last

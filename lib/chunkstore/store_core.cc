@@ -149,6 +149,10 @@ Task StoreCore::AwaitSealedLog() {
 StoreCore::Waiter StoreCore::Pace(uint64_t steps_done) {
   steps_ += steps_done;
   if (!ok() || steps() - turn_began_at_ < kTurnSteps) return {paced_, true};
+  return Yield();
+}
+
+StoreCore::Waiter StoreCore::Yield() {
   if (!next_turn_.active()) next_turn_.StartIn(Duration());  // a phase may run many times a turn
   return {paced_};
 }

@@ -85,6 +85,8 @@ class StoreCore {
   Task AwaitSealedLog();
   // Counts work, and goes on in the next turn if this one has had its part.
   Waiter Pace(uint64_t steps = 0);
+  // Goes on in the next turn, however little this one has done.
+  Waiter Yield();
   uint64_t steps() const { return index.steps() + steps_; }
 
   const std::unique_ptr<Journal> journal;  // may be null

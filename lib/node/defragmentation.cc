@@ -13,8 +13,11 @@ namespace {
 
 constexpr char kDebtNote[] = "defragmentation/debt";
 constexpr Duration kLoadWindow = Duration::Seconds(1);
-// A burst stops the work after this share of a window, or sooner if it has many requests.
+// Early in a window, load is measured against this much time, so that one request is no burst.
 constexpr Duration kLoadWindowMin = Duration::Millis(50);
+// The reactor's time counts too: a very fast drive answers within the turn, which measures nothing.
+constexpr uint64_t kRequestNsMin = 40'000;
+constexpr uint64_t kBytesPerNsMax = 1;
 constexpr Duration kSpaceRetry = Duration::Seconds(5);
 constexpr uint64_t kStepBytesBesideClients = 512u << 10;
 constexpr uint64_t kStepBytesAtRest = 8u << 20;
@@ -39,13 +42,17 @@ Defragmentation::Defragmentation(Services& services, DiskHost& disk)
 // The sum of the requests' times is at least the time in which any was under way.
 bool Defragmentation::AreClientsBusy() {
   const DiskCounters& counters = disk_.counters();
-  const uint64_t client_ns = counters.store_reads.sum_ns + counters.store_writes.sum_ns;
-  const Duration used = Duration::Nanos(static_cast<int64_t>(client_ns - client_ns_before_window_));
+  const ClientWork work{
+      .measured_ns = counters.store_reads.sum_ns + counters.store_writes.sum_ns,
+      .least_ns = (counters.reads + counters.writes) * kRequestNsMin +
+                  (counters.read_bytes + counters.written_bytes) / kBytesPerNsMax};
+  const Duration used = Duration::Nanos(static_cast<int64_t>(std::max(
+      work.measured_ns - before_window_.measured_ns, work.least_ns - before_window_.least_ns)));
   const Duration span = services_.reactor.Now() - window_began_;
   const bool is_busy = used * 2 > std::max(span, kLoadWindowMin);
   if (span < kLoadWindow) return was_busy_ = was_busy_ || is_busy;
   window_began_ = services_.reactor.Now();
-  client_ns_before_window_ = client_ns;
+  before_window_ = work;
   return was_busy_ = is_busy;
 }
 
@@ -111,7 +118,7 @@ void Defragmentation::GoOn() {
 
 void Defragmentation::OnDone() {
   is_waiting_ = false;
-  if (copied_bytes > 0) budget_.Spend(written_bytes);
+  budget_.Spend(written_bytes);
   done_bytes_ += copied_bytes;
   space_retry_at_ = services_.reactor.Now() + kSpaceRetry;
   services_.throttle.Charge(disk_.id(), {.began = step_began_,

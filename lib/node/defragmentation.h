@@ -29,6 +29,12 @@ class Defragmentation : private chunkstore::DefragmentOp {
   void Stop();
 
  private:
+  // The time of clients' requests in the store, since it was opened.
+  struct ClientWork {
+    uint64_t measured_ns = 0;
+    uint64_t least_ns = 0;  // by their number and size
+  };
+
   DiskDefragmentation::State Assess();
   bool AreClientsBusy();
   void GoOn();
@@ -43,9 +49,8 @@ class Defragmentation : private chunkstore::DefragmentOp {
   bool stopped_ = false;
   Instant step_began_;
   Instant space_retry_at_;
-  // Of the time that clients' requests have spent in the store.
   Instant window_began_;
-  uint64_t client_ns_before_window_ = 0;
+  ClientWork before_window_;
   bool was_busy_ = true;
   // Since nothing was left.
   uint64_t done_bytes_ = 0;

@@ -98,7 +98,7 @@ void LedgerStore::Defragment(chunkstore::DefragmentOp* op) {
 }
 
 void LedgerStore::OnDone() {
-  ledger_.DefragmentedAtRest(disk_, copied_bytes, copied_bytes > 0 ? written_bytes : 0);
+  ledger_.DefragmentedAtRest(disk_, copied_bytes, written_bytes);
   *defragmenting_ = static_cast<const chunkstore::DefragmentOp&>(*this);
   defragmenting_->OnDone();
 }
