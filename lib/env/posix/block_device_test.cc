@@ -295,6 +295,13 @@ TEST_F(HungDriveTest, BlockReadsOfAHealthyFileNeedNoThreadWhereTheKernelAllowsTh
   for (uint64_t i = 0; i < 100; ++i) Transfer(*device, DeviceIo::Op::kRead, i * 4096, block);
   EXPECT_EQ(device->thread_wakeups() - before, opened->has_nowait_block_reads ? 0u : 100u);
   RecordProperty("nowait", opened->has_nowait_block_reads);
+
+  // As under memory pressure. Finding the block may then sleep for the drive.
+  constexpr unsigned long kExt4ClearCachedExtents = _IO('f', 40);
+  ASSERT_EQ(ioctl(opened->fd, kExt4ClearCachedExtents), 0);
+  const uint64_t cached = device->thread_wakeups();
+  Transfer(*device, DeviceIo::Op::kRead, 0, block);
+  EXPECT_EQ(device->thread_wakeups() - cached, 1u);
 }
 
 TEST_F(HungDriveTest, AFileBlocksNoOtherDrive) {

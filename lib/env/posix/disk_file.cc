@@ -1,6 +1,7 @@
 #include "lib/env/posix/disk_file.h"
 
 #include <fcntl.h>
+#include <linux/fiemap.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
 #include <sys/ioctl.h>
@@ -97,15 +98,13 @@ std::pair<long, long> KernelVersion() {
 
 // File systems pass RWF_NOWAIT to the drive's queue only from Linux 7.3 on, and only for reads of
 // one block of an unencrypted file. MD may take such a refused read for a bad sector. What else
-// could sleep is the journal, for the access time, and reading the file's extent tree.
+// could sleep is the journal, for the access time, and the extent tree: see IsExtentCached.
 bool PrepareNowaitBlockReads(int fd, const struct stat& file, const struct statfs& system,
                              const struct statx& extended) {
-  constexpr unsigned long kExt4PrecacheExtents = _IO('f', 18);
   return system.f_type == EXT4_SUPER_MAGIC && system.f_bsize == kBlockBytes &&
          KernelVersion() >= std::pair(7L, 3L) && !IsStacked(file.st_dev) &&
          (extended.stx_attributes & STATX_ATTR_ENCRYPTED) == 0 &&
-         fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) | O_NOATIME) == 0 &&
-         ioctl(fd, kExt4PrecacheExtents) == 0;
+         fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) | O_NOATIME) == 0;
 }
 
 absl::Status InspectFile(const std::string& path, const struct stat& file, OpenedDisk* disk) {
@@ -265,6 +264,15 @@ std::optional<FileSpace> SpaceOfFile(const std::string& place) {
   return FileSpace{.size_bytes = (system.f_blocks - system.f_bfree + system.f_bavail) * unit_bytes,
                    .free_bytes = system.f_bavail * unit_bytes,
                    .unallocated_bytes = static_cast<uint64_t>(std::max<int64_t>(hole_bytes, 0))};
+}
+
+bool IsExtentCached(const OpenedDisk& disk, uint64_t file_offset_bytes) {
+  constexpr unsigned long kExt4GetCachedExtents = _IOWR('f', 42, fiemap);
+  // Without room for extents, it only counts them.
+  fiemap query = {};
+  query.fm_start = file_offset_bytes;
+  query.fm_length = 1;
+  return ioctl(disk.fd, kExt4GetCachedExtents, &query) == 0 && query.fm_mapped_extents > 0;
 }
 
 uint64_t GrownBytesOf(const OpenedDisk& disk) {

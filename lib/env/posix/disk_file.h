@@ -54,6 +54,10 @@ struct FileSpace {
 // None: it is not a file, or its file system reports no size.
 std::optional<FileSpace> SpaceOfFile(const std::string& place);
 
+// Whether ext4 knows where this byte of the file lies. If not, a read sleeps for the extent tree in
+// spite of RWF_NOWAIT; the kernel drops such knowledge under memory pressure. It never waits.
+bool IsExtentCached(const OpenedDisk& disk, uint64_t file_offset_bytes);
+
 // By how much its file or device is larger now than when it was opened; 0 of a range, and if that
 // cannot be learnt. It asks the kernel only, so it does not wait for a drive that hangs.
 uint64_t GrownBytesOf(const OpenedDisk& disk);

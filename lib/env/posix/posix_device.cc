@@ -230,7 +230,11 @@ void PosixDevice::Prepare(DeviceIo* io) {
   SetTransfer(control, write, io->slices);
   const uint64_t size = SizeOf(*io);
   const bool is_block_read = !write && control->u.c.offset % kBlockBytes + size <= kBlockBytes;
-  if (uses_nowait_ && (disk_.is_block_device || is_block_read)) control->aio_rw_flags = RWF_NOWAIT;
+  if (uses_nowait_ &&
+      (disk_.is_block_device ||
+       (is_block_read && IsExtentCached(disk_, disk_.offset_bytes + io->offset_bytes)))) {
+    control->aio_rw_flags = RWF_NOWAIT;
+  }
   const bool flushed = write && io->durable && disk_.info.volatile_cache;
   if (flushed && options_.flush_by == FlushBy::kDsyncWrite) {
     control->aio_rw_flags |= RWF_DSYNC;
