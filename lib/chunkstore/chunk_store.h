@@ -118,7 +118,8 @@ struct StoreUsage {
   // Of ChunkStore::Defragment: what it has found to copy, and what it has copied in this life.
   uint64_t fragmented_bytes = 0;
   uint64_t defragmented_at_rest_bytes = 0;
-  bool has_defragmenting_work = false;  // that, or chunks to look at
+  bool wants_survey = false;            // it has chunks to look at, so the first may be outdated
+  bool has_defragmenting_work = false;  // either
 };
 
 // Of a flash journal (design 4.21), in whole segments.

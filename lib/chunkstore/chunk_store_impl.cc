@@ -81,6 +81,7 @@ StoreUsage ChunkStoreImpl::usage() const {
   usage.trims_under_way = core_.state.trims_under_way();
   usage.fragmented_bytes = rest_defragmenter_.left_bytes();
   usage.defragmented_at_rest_bytes = rest_defragmenter_.copied_bytes();
+  usage.wants_survey = rest_defragmenter_.wants_survey();
   usage.has_defragmenting_work = rest_defragmenter_.has_work();
   return usage;
 }

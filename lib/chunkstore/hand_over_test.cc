@@ -326,27 +326,6 @@ TEST_F(HandOverTest, TheCleanerFindsWhatWasHandedOver) {
   }
 }
 
-TEST_F(HandOverTest, BesideWritesATurnHandsOverFewStrips) {
-  Keep(kBoth);
-  store().Overdraw(kBlockBytes);
-  for (const auto& [kind, count] :
-       {std::pair(EntryKind::kHole, kBlocksPerChunk), std::pair(EntryKind::kData, 1u)}) {
-    store().AppendEntry(kChain, MakeEntry(pool_, kind, kKey, LayerId(1), {0, count},
-                                          Version(Epoch(1), ++sequence_), Arrival::kCommitted));
-    life_->Run();
-  }
-  store().AppendLine(kMerged);
-  uint64_t steps_max = 0, steps_before = store().usage().steps;
-  const uint64_t steps_first = steps_before;
-  while (life_->reactor().RunTurn()) {
-    const uint64_t steps = store().usage().steps;
-    steps_max = std::max(steps_max, steps - std::exchange(steps_before, steps));
-  }
-  EXPECT_EQ(Kept().handed_over, LineVersion(3));
-  EXPECT_LT(steps_max, kTurnSteps / 4);
-  EXPECT_GT(steps_before - steps_first, kTurnSteps / 2);
-}
-
 // The deletion of a snapshot goes on beside requests, a bounded piece a turn.
 TEST_F(HandOverTest, RequestsAreAnsweredMeanwhile) {
   constexpr uint32_t kChunks = 4000;

@@ -31,10 +31,6 @@ void RestDefragmenter::Ask(DefragmentOp* op) {
   core_.Wake();
 }
 
-bool RestDefragmenter::has_work() const {
-  return left_bytes() > 0 || pass_at_ || core_.index.chunks().wants_survey();
-}
-
 uint64_t RestDefragmenter::left_bytes() const {
   return core_.index.chunks().fragmented_ranges() * kRangeBytes + step_bytes_;
 }
@@ -56,21 +52,16 @@ Task RestDefragmenter::Step() {
   written_before_step_ = BackgroundBytesWritten();
   logged_before_step_ = core_.log().bytes_written();
   op_->read_bytes = op_->copied_bytes = 0;
-  op_->lacks_space = false;
   while (MayGoOn() && has_work()) {
     if (pass_at_ || chosen_.empty()) {
       SP_RETURN_CO(co_await ContinuePass());
       // What is left may belong to chunks that are being dropped.
       if (!pass_at_ && chosen_.empty()) break;
-    } else if (op_->copy_bytes_max == 0 && left_bytes() > 0) {
-      break;
-    } else if (op_->copy_bytes_max == 0) {
-      chosen_.clear();
-    } else if (!core_.has_spare_segments()) {
-      op_->lacks_space = op_->copied_bytes == 0;
-      break;
-    } else {
+    } else if (op_->copy_bytes_max > 0 && core_.has_spare_segments()) {
       SP_RETURN_CO(co_await CopyNextRange());
+    } else {
+      if (op_->copied_bytes > 0 || !wants_survey()) break;
+      chosen_.clear();  // While it cannot copy, it keeps the work left current.
     }
   }
   SP_RETURN_CO(co_await survivors_.Drain());
@@ -82,7 +73,7 @@ Task RestDefragmenter::Step() {
 void RestDefragmenter::EndStep() {
   DefragmentOp* const op = std::exchange(op_, nullptr);
   step_bytes_ = 0;
-  op->lacks_space = op->lacks_space && !core_.has_spare_segments();
+  op->lacks_space = op->copied_bytes == 0 && left_bytes() > 0 && !core_.has_spare_segments();
   // Clients who write meanwhile cause garbage collection too, and can keep it going for hours.
   const auto copied = static_cast<double>(op->copied_bytes);
   const auto logged = static_cast<double>(core_.log().bytes_written() - logged_before_step_);
@@ -114,8 +105,8 @@ Task RestDefragmenter::ContinuePass() {
     }
     const ChunkKey key = chunk->name;
     pass_at_ = key.Next();
-    if (!chunks.NeedsSurvey(*chunk) ||
-        chunk->data_blocks + chunk->backlog < core_.fragments.blocks_min) {
+    const bool is_thin = chunk->data_blocks + chunk->backlog < core_.fragments.blocks_min;
+    if (!chunks.NeedsSurvey(*chunk) || (is_thin && chunk->fragmented_ranges == 0)) {
       Consider(*chunk);
       continue;
     }

@@ -32,7 +32,8 @@ class RestDefragmenter {
   // After the round of cleaning that the step has made necessary, if any.
   void EndStep();
 
-  bool has_work() const;
+  bool wants_survey() const { return pass_at_ || core_.index.chunks().wants_survey(); }
+  bool has_work() const { return left_bytes() > 0 || wants_survey(); }
   uint64_t left_bytes() const;
   uint64_t copied_bytes() const { return copied_bytes_; }  // in this life
 

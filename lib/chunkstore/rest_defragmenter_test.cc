@@ -24,12 +24,11 @@ class RestDefragmenterTest : public testing::Test, public DefragmentOp {
                               MakeEntry(pool_, EntryKind::kData, key, layer, blocks,
                                         Version(Epoch(1), ++sequence_), Arrival::kCommitted));
   }
-  // Every `step`th block from `first` on, so that no two of one range lie close together.
-  void Scatter(LayerId layer, uint32_t first = 0, uint32_t step = 1) {
+  // So that no two blocks of one range lie close together. Neighbours go to the layers in turn.
+  void Scatter(uint32_t layers = 1) {
     for (uint32_t i = 0; i < kBlocks; ++i) {
       const uint32_t block = i * 129 % kBlocks;
-      if (block % step != first) continue;
-      Append(kKey, layer, {block, 1});
+      Append(kKey, LayerId(1 + block % layers), {block, 1});
       life_.Run();
     }
     life_.Idle();
@@ -56,7 +55,7 @@ TEST_F(RestDefragmenterTest, ARangeWithADamagedBlockStaysAndAsksForAScrub) {
       last_block_at = io.offset_bytes + io.slices[0].size_bytes;
     return Duration();
   });
-  Scatter(LayerId(1));
+  Scatter();
   disk_.set_latency(nullptr);
   disk_.FlipBit(last_block_at + 100, 1);
   Rest();
@@ -74,8 +73,7 @@ TEST_F(RestDefragmenterTest, RangesThatTwoLayersShareAreCopiedOnceOneIsDeleted) 
   line.version = LineVersion(1);
   line.layers = {layer(1), layer(2)};
   life_.store().AppendLine(line);
-  Scatter(LayerId(1), 0, 2);
-  Scatter(LayerId(2), 1, 2);
+  Scatter(2);
   Rest();
   EXPECT_EQ(usage().defragmented_at_rest_bytes, 0u);
 
@@ -89,7 +87,7 @@ TEST_F(RestDefragmenterTest, RangesThatTwoLayersShareAreCopiedOnceOneIsDeleted) 
 }
 
 TEST_F(RestDefragmenterTest, AStepIsNotChargedForTheGarbageOfClients) {
-  Scatter(LayerId(1));
+  Scatter();
   const ChunkKey other{LineageId(2), ChunkIndex(0)};
   const auto filled = static_cast<uint32_t>(usage().free_bytes / kBlockBytes * 8 / 10 / 64 * 64);
   for (uint32_t block = 0; block < filled; block += 64) {
@@ -110,10 +108,32 @@ TEST_F(RestDefragmenterTest, AStepIsNotChargedForTheGarbageOfClients) {
     charged += written_bytes;
   }
   life_.Run();
-  EXPECT_GT(usage().cleaned_bytes - cleaned_before, copied);
-  EXPECT_EQ(copied, kBytes);
+  EXPECT_GT(usage().cleaned_bytes - cleaned_before, 3 * copied);
+  EXPECT_GT(copied, 0u);  // Not all: garbage collection brings the other blocks close together.
   EXPECT_GE(charged, copied);
-  EXPECT_LT(charged, 5 * copied);
+  EXPECT_LT(charged, 3 * copied);
+}
+
+TEST_F(RestDefragmenterTest, StepsThatOnlyLookKeepTheWorkLeftCurrent) {
+  copy_bytes_max = 0;
+  const auto left_bytes = [this] {
+    while (usage().wants_survey) {
+      life_.store().Defragment(this);
+      life_.Run();
+    }
+    return usage().fragmented_bytes;
+  };
+  Scatter();
+  EXPECT_EQ(left_bytes(), kBytes);
+  Append(kKey, LayerId(1), {0, 256});
+  life_.Run();
+  EXPECT_EQ(left_bytes(), kBytes / 4 * 3);
+  life_.store().AppendEntry(ChainId(TableId(1), 0),
+                            MakeEntry(pool_, EntryKind::kHole, kKey, LayerId(1), {0, kBlocks},
+                                      Version(Epoch(1), ++sequence_), Arrival::kCommitted));
+  life_.Run();
+  EXPECT_EQ(left_bytes(), 0u);
+  EXPECT_EQ(usage().defragmented_at_rest_bytes, 0u);
 }
 
 }  // namespace

@@ -43,6 +43,28 @@ class WaitingTest : public testing::Test {
   uint32_t sequence_ = 0;
 };
 
+TEST_F(WaitingTest, BesideWritesATurnHandsOverFewStrips) {
+  StoreLife life(&disk_, pool_);
+  ASSERT_TRUE(life.Open().ok());
+  Append(life, EntryKind::kHole, kKey, {0, kBlocksPerChunk});
+  Append(life, EntryKind::kData, kKey, {0, 1});
+  model::Line line;
+  line.lineage = kKey.lineage;
+  line.version = LineVersion(2);
+  line.layers = {{LayerId(2), kVolumeBytesMax, kVolumeBytesMax, false, line.version}};
+  line.removed = {{kLayer, LayerId(2), kVolumeBytesMax, line.version}};
+  life.store().AppendLine(line);
+  const uint64_t steps_first = life.store().usage().steps;
+  uint64_t steps_max = 0, steps_before = steps_first;
+  while (life.reactor().RunTurn()) {
+    const uint64_t steps = life.store().usage().steps;
+    steps_max = std::max(steps_max, steps - std::exchange(steps_before, steps));
+  }
+  EXPECT_EQ(life.store().LineOf(kKey.lineage).handed_over, line.version);
+  EXPECT_GT(steps_before - steps_first, kTurnSteps / 2);
+  EXPECT_LT(steps_max, (steps_before - steps_first) / 3);
+}
+
 TEST_F(WaitingTest, WritesWaitForPagesOnlyWhenTheBacklogIsFull) {
   StoreLife life(&disk_, pool_);
   ASSERT_TRUE(life.Open(kTinyLimits).ok());

@@ -18,6 +18,8 @@ constexpr Duration kLoadWindowMin = Duration::Millis(50);
 // The reactor's time counts too: a very fast drive answers within the turn, which measures nothing.
 constexpr uint64_t kRequestNsMin = 40'000;
 constexpr uint64_t kBytesPerNsMax = 1;
+constexpr int64_t kRestBesideClients = 3;  // times as long as a step took
+constexpr Duration kStepCountedMax = Duration::Seconds(2);
 constexpr Duration kSpaceRetry = Duration::Seconds(5);
 constexpr uint64_t kStepBytesBesideClients = 512u << 10;
 constexpr uint64_t kStepBytesAtRest = 8u << 20;
@@ -56,19 +58,29 @@ bool Defragmentation::AreClientsBusy() {
   return was_busy_ = is_busy;
 }
 
+bool Defragmentation::IsDiskBusy() { return AreClientsBusy() || disk_.is_copying(); }
+
 DiskDefragmentation::State Defragmentation::Assess() {
-  const bool is_busy = AreClientsBusy() || disk_.is_copying();
+  const bool is_busy = IsDiskBusy();
   if (services_.throttle.defragmentation_percent().value_or(0) == 0)
     return DiskDefragmentation::OFF;
-  if (!disk_.store().usage().has_defragmenting_work) return DiskDefragmentation::DONE;
-  if (budget_.is_spent()) return DiskDefragmentation::BUDGET_SPENT;
+  const chunkstore::StoreUsage usage = disk_.store().usage();
+  if (!usage.has_defragmenting_work) return DiskDefragmentation::DONE;
+  if (usage.fragmented_bytes > 0 && budget_.is_spent()) return DiskDefragmentation::BUDGET_SPENT;
   if (is_busy) return DiskDefragmentation::DISK_BUSY;
-  return lacks_space ? DiskDefragmentation::DISK_FULL : DiskDefragmentation::WORKING;
+  return usage.fragmented_bytes > 0 && lacks_space ? DiskDefragmentation::DISK_FULL
+                                                   : DiskDefragmentation::WORKING;
 }
 
 void Defragmentation::OnHeartbeat(DiskRoom& room) {
   const std::optional<uint32_t> percent = services_.throttle.defragmentation_percent();
   const Duration span = services_.reactor.Now() - std::exchange(beat_at_, services_.reactor.Now());
+  // A drive with a limit on its requests answers slowly while it is read this way. That is not its
+  // fault, and clients who suffer from a slow one keep it busy, which stops the copies.
+  if (done_bytes_ != done_bytes_at_beat_ || (is_waiting_ && copy_bytes_max > 0)) {
+    room.clear_read_us();
+    room.clear_write_us();
+  }
   if (!percent || stopped_) return;
   budget_.Earn(span, *percent);
   // So a crash loses no more of what was earned than of what was prepaid.
@@ -97,7 +109,10 @@ void Defragmentation::GoOn() {
   const DiskDefragmentation::State state = Assess();
   const bool retries =
       state == DiskDefragmentation::DISK_FULL && services_.reactor.Now() >= space_retry_at_;
-  if (state != DiskDefragmentation::WORKING && !retries) return;
+  // Looking costs no wear, and keeps the work left true.
+  const bool looks =
+      state != DiskDefragmentation::OFF && disk_.store().usage().wants_survey && !IsDiskBusy();
+  if (state != DiskDefragmentation::WORKING && !retries && !looks) return;
   if (const Duration wait = services_.throttle.WaitOf(disk_.id()); wait > Duration())
     return timer_.StartIn(wait);
   is_waiting_ = true;
@@ -126,7 +141,10 @@ void Defragmentation::OnDone() {
                                          .cleaned_bytes = disk_.store().usage().cleaned_bytes});
   if (!stopped_ && budget_.debt_bytes() > saved_debt_bytes_) Save();
   // After a step that has got nowhere, the next heartbeat is soon enough.
-  if (read_bytes > 0) timer_.StartIn(Duration());
+  if (read_bytes == 0) return;
+  // The governor counts bytes, and its lowest rate in single blocks is all that some drives can do.
+  const Duration took = std::min(services_.reactor.Now() - step_began_, kStepCountedMax);
+  timer_.StartIn(services_.throttle.is_beside_clients() ? took * kRestBesideClients : Duration());
 }
 
 uint64_t Defragmentation::Save() {

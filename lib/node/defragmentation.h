@@ -37,6 +37,7 @@ class Defragmentation : private chunkstore::DefragmentOp {
 
   DiskDefragmentation::State Assess();
   bool AreClientsBusy();
+  bool IsDiskBusy();
   void GoOn();
   void OnDone() override;
   uint64_t Save();

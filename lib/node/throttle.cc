@@ -23,9 +23,7 @@ void Throttle::OnOrder(const PaceOrder& order) {
 
 uint64_t Throttle::RateFor(bool is_last_copy) const {
   const uint64_t limit = order_.limit_bytes_per_second();
-  const bool is_beside_clients =
-      reactor_.Now() < clients_until_ || (is_ordered() && order_.clients_are_active());
-  if (!is_beside_clients) return limit;
+  if (!is_beside_clients()) return limit;
   uint64_t pace = order_.bytes_per_second();
   if (pace == 0) pace = kPaceBytesPerSecond;
   if (is_last_copy) pace = std::max(pace, kLastCopyBytesPerSecond);

@@ -34,6 +34,9 @@ class Throttle {
     if (!order_.has_defragmentation_budget_percent()) return std::nullopt;
     return order_.defragmentation_budget_percent();
   }
+  bool is_beside_clients() const {
+    return reactor_.Now() < clients_until_ || (is_ordered() && order_.clients_are_active());
+  }
   // If not, disks do as much at once as they can.
   bool is_tight() const { return RateFor(/*is_last_copy=*/false) != 0; }
   // How long the disk's next step must wait, as things stand.

@@ -57,6 +57,9 @@ TEST(DefragmentationTest, ItWaitsWhileClientsKeepTheDiskBusyAndThenShowsItsWork)
   EXPECT_EQ(scene.Done().copied_bytes, 0u);
 
   ASSERT_TRUE(scene.Await([&] { return scene.IsListedAsWork(); }));
+  // Its own reads must not get it taken out as slow.
+  ASSERT_TRUE(scene.Await([&] { return scene.Shown().done_bytes() > 0; }));
+  EXPECT_EQ(scene.cluster().metadata().leader().live().room(101)->read_us(), 0u);
   EXPECT_EQ(scene.Shown().done_bytes() + scene.Shown().left_bytes(), scene.kAreaBytes);
   ASSERT_TRUE(scene.Await([&] { return scene.Shown().state() == DiskDefragmentation::DONE; }));
   EXPECT_EQ(scene.Done().copied_bytes, scene.kAreaBytes);
@@ -84,6 +87,7 @@ TEST(DefragmentationTest, NothingIsCopiedBeyondTheBudgetWhichCrashesDoNotRenew) 
   scene.Fragment(99);
   scene.Run(30);
   EXPECT_EQ(scene.Shown().state(), DiskDefragmentation::BUDGET_SPENT);
+  EXPECT_EQ(scene.Shown().left_bytes(), scene.kAreaBytes);
   EXPECT_FALSE(scene.IsListedAsWork());
   EXPECT_EQ(scene.Done().written_bytes, written_bytes);
 

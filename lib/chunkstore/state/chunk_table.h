@@ -110,6 +110,10 @@ class ChunkTable {
     if (!NeedsSurvey(chunk)) ++chunk.small_writes;
     wants_survey_ |= NeedsSurvey(chunk);
   }
+  // A large write or a trim may have replaced ranges that were to be copied.
+  void CountLargeChange(Chunk& chunk) {
+    if (chunk.fragmented_ranges > 0) AskForSurvey(chunk);
+  }
   void AskForSurvey(Chunk& chunk) {
     chunk.small_writes = UINT8_MAX;
     wants_survey_ = true;

@@ -31,7 +31,7 @@ uint64_t Index::memory_bytes() const {
 void Index::PutData(Chunk& chunk, LayerId layer, BlockRange range, Version version,
                     uint64_t location, std::span<const uint32_t> crcs) {
   chunk.highest = std::max(chunk.highest, version);
-  if (range.count < kStripBlocks) chunks_.CountSmallWrite(chunk);
+  range.count < kStripBlocks ? chunks_.CountSmallWrite(chunk) : chunks_.CountLargeChange(chunk);
   for (uint32_t i = 0; i < range.count;) {
     put_.Begin({StripOf(chunk.serial, range.first + i), layer.value()});
     do {
@@ -44,6 +44,7 @@ void Index::PutData(Chunk& chunk, LayerId layer, BlockRange range, Version versi
 
 void Index::PutHole(Chunk& chunk, LayerId layer, BlockRange range, Version version) {
   chunk.highest = std::max(chunk.highest, version);
+  chunks_.CountLargeChange(chunk);
   const IndexEntry hole = IndexEntry::Make(version, IndexEntry::kHole, 0);
   for (uint32_t strip = range.first / kStripBlocks; strip * kStripBlocks < range.end(); ++strip) {
     put_.Begin({StripOf(chunk.serial, strip * kStripBlocks), layer.value()});
