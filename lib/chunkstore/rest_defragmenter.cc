@@ -18,7 +18,8 @@ constexpr Duration kStepTime = Duration::Millis(20);
 // Surveying a cached chunk takes about as long as copying this much.
 constexpr uint64_t kSurveyCostBytes = 32u << 10;
 // A crash undoes what was copied since the last checkpoint.
-constexpr uint64_t kCopiedBytesPerCheckpoint = uint64_t{1} << 30;
+constexpr uint64_t kUnsavedBytesMax = uint64_t{1} << 30;
+constexpr uint64_t kUnsavedBytesMaxAtEnd = uint64_t{64} << 20;
 constexpr StreamId kCopiesStream = StreamId::kSurvivors1;
 
 constexpr uint64_t BitOfRange(uint32_t range) { return uint64_t{1} << range; }
@@ -65,7 +66,9 @@ Task RestDefragmenter::Step() {
     }
   }
   SP_RETURN_CO(co_await survivors_.Drain());
-  if (copied_bytes_ - copied_at_checkpoint_ < kCopiedBytesPerCheckpoint) co_return core_.failure;
+  const bool is_done = core_.index.chunks().fragmented_ranges() == 0;
+  if (copied_bytes_ - copied_at_checkpoint_ < (is_done ? kUnsavedBytesMaxAtEnd : kUnsavedBytesMax))
+    co_return core_.failure;
   copied_at_checkpoint_ = copied_bytes_;
   co_return co_await checkpointer_.AskAndWait();
 }
