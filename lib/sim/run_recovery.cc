@@ -137,7 +137,9 @@ absl::Status OneRun::AwaitMoves() {
 absl::Status OneRun::AwaitDefragmentation() {
   if (!Has(kDefragmentation)) return {};
   GovernorStatusAnswer governor;
-  const auto has_ended = [](const DiskDefragmentation& disk) {
+  const auto has_ended = [this](const DiskDefragmentation& disk) {
+    // With this feature a store has only a few segments, and its data may need them all.
+    if (disk.state() == DiskDefragmentation::DISK_FULL) return Has(kCleaning);
     return disk.state() == DiskDefragmentation::BUDGET_SPENT ||
            (disk.state() == DiskDefragmentation::DONE && disk.left_bytes() == 0);
   };
