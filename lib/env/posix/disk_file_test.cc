@@ -267,7 +267,8 @@ TEST_F(PosixDeviceTest, ARefusedRequestIsAnErrorAndTheNextOnesRun) {
   second.slices = {&good, 1};
   device->Queue(&first);
   Run(second);
-  EXPECT_TRUE(first.done);
+  // Requests end in any order: the second may run from the reactor, the first on the disk's thread.
+  ASSERT_TRUE(reactor.RunUntil([&] { return first.done; }, Duration::Seconds(10)));
   EXPECT_TRUE(Names(first.status, "Invalid argument")) << first.status;
   EXPECT_TRUE(second.status.ok()) << second.status;
 }
