@@ -70,7 +70,8 @@ library() {
 
 unity=(-DCMAKE_UNITY_BUILD=ON -DCMAKE_UNITY_BUILD_BATCH_SIZE=90)
 library libabsl-dev with_cmake all "-O2 -DNDEBUG"
-library libre2-dev make obj/libre2.a REBUILD_TABLES=1 CXXFLAGS="$flags -O1"
+# Its tables are made by a script that needs a module of Debian's Python.
+PATH=/usr/bin:$PATH library libre2-dev make obj/libre2.a REBUILD_TABLES=1 CXXFLAGS="$flags -O1"
 library prometheus-cpp-dev with_cmake core "-O2 -DNDEBUG" "${unity[@]}" \
   -DENABLE_{PULL,PUSH,COMPRESSION,TESTING}=OFF -DUSE_THIRDPARTY_LIBRARIES=OFF
 library libisal-dev make -f Makefile.unx lib units=crc lib_name=bin/libisal.a DEBUG= \
