@@ -3,7 +3,7 @@
 # its rules. Usage: check.sh [MODEL...]. Exit code: 0 if so, else 1.
 set -euo pipefail
 folder=$(dirname "$(realpath "$0")")
-wanted=" ${*:-split reads lease parents} "
+wanted=" ${*:-split reads lease parents cells} "
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
@@ -58,5 +58,11 @@ done
 check holds parents
 for switch in NO_SEED NO_SAME_EPOCH NO_RESET_SESSION NO_RESET_CHAIN NO_RESET_LINE; do
   check fails parents $switch
+done
+
+check holds cells
+for switch in NO_INDEXED NO_HELD NO_DURABLE NO_SNAPSHOT NO_READERS NO_DISCARD_FIRST NO_WAIT \
+  NO_CELL_FIRST NO_VERIFY REACH_REUSE; do
+  check fails cells $switch
 done
 exit $failed
