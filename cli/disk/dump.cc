@@ -21,8 +21,8 @@ constexpr std::array kKindNames = {"entry",       "adopt",          "void",     
                                    "pending-at",  "segment-use",    "line",           "table",
                                    "run",         "segments",       "chunks",         "backlog",
                                    "announced",   "handed-over",    "padding",        "uncertain",
-                                   "split"};
-static_assert(kKindNames.size() == static_cast<size_t>(RecordKind::kSplit));
+                                   "split",       "cells"};
+static_assert(kKindNames.size() == static_cast<size_t>(RecordKind::kCells));
 constexpr std::array kStreamNames = {"log", "survivors", "old-survivors", "index"};
 
 std::string ChainText(uint64_t raw) {
@@ -40,6 +40,13 @@ Json FieldsOfEntry(const chunkstore::EntryRecord& e, bool has_data) {
           {"blocks", e.block_count},
           {"data", has_data},
           {"client", e.client}};
+}
+
+Json FieldsOfSession(const chunkstore::SessionRecord& s) {
+  return {{"chain", ChainText(s.chain)},
+          {"volume", s.volume},
+          {"client", s.client},
+          {"generation", s.generation}};
 }
 
 Json FieldsOf(const Record& r) {
@@ -62,10 +69,7 @@ Json FieldsOf(const Record& r) {
     case RecordKind::kMinGeneration:
     case RecordKind::kWindow:
     case RecordKind::kEndSession:
-      return {{"chain", ChainText(r.session.chain)},
-              {"volume", r.session.volume},
-              {"client", r.session.client},
-              {"generation", r.session.generation}};
+      return FieldsOfSession(r.session);
     case RecordKind::kDiscardChain:
       return {{"chain", ChainText(r.id.id)}};
     case RecordKind::kDropLineage:
@@ -92,6 +96,7 @@ Json FieldsOf(const Record& r) {
     case RecordKind::kSegments:
     case RecordKind::kChunks:
     case RecordKind::kBacklog:
+    case RecordKind::kCells:
       return {{"rows", r.list.count}};
     case RecordKind::kAnnounced:
       return {{"segments", r.announced.count}};
@@ -131,13 +136,18 @@ void PrintBatch(DiskSession& session, uint32_t segment, const offline::FoundBatc
                {"stream", kStreamNames.at(header.stream % kStreamNames.size())},
                {"number", header.number},
                {"opening", header.incarnation}};
-  std::string text = LineOf("batch", data);
+  const bool is_cell = header.magic == chunkstore::BatchHeader::kCellMagic;
+  std::string text = LineOf(is_cell ? "cell" : "batch", data);
+  if (is_cell) data["cell"] = true;
   Json& records = data["records"] = Json::array();
   uint64_t payload_at = batch.payload_offset_bytes;
   chunkstore::RecordReader reader(batch.descriptor, header);
   for (Record record; reader.Next(&record);) {
     Json fields = FieldsOf(record);
     if (record.payload_blocks > 0) fields["payload"] = payload_at;
+    for (const chunkstore::CellPlace& cell : record.cells) {
+      fields["cells"].push_back(cell.location * chunkstore::kLocationUnitBytes);
+    }
     payload_at += uint64_t{record.payload_blocks} * kBlockBytes;
     const char* kind = kKindNames.at(static_cast<size_t>(record.kind) - 1);
     text += "  " + LineOf(kind, fields);

@@ -63,7 +63,9 @@ uint64_t ChunkStoreImpl::AddEntry(ChainId chain, Entry&& entry) {
                      entry.checksums.size() == range.count));
   const EntryRecord record = ToRecord(chain, entry);
   const uint32_t blocks = data ? range.count : 0;
-  const auto body = static_cast<uint32_t>(sizeof record + blocks * sizeof(uint32_t));
+  const auto head = static_cast<uint32_t>(RoundUp(sizeof record + blocks * sizeof(uint32_t), 8));
+  const uint32_t ranges = core_.uses_cells ? CountWholeRanges(range.first, blocks) : 0;
+  const auto body = static_cast<uint32_t>(head + ranges * sizeof(CellPlace));
   Batch& batch = OpenLog(body, blocks);
   uint8_t* at = batch.writer.Add(RecordKind::kEntry, body);
   std::memcpy(at, &record, sizeof record);
@@ -77,6 +79,10 @@ uint64_t ChunkStoreImpl::AddEntry(ChainId chain, Entry&& entry) {
     batch.AddPayload(IsAligned(entry.payload, core_.superblock.sector_bytes)
                          ? std::move(entry.payload)
                          : core_.pool.Copy(entry.payload.span()));
+  }
+  for (uint32_t i = 0; i < ranges; ++i) {
+    batch.OfferToCell(at + head + i * sizeof(CellPlace),
+                      BlocksBeforeRange(range.first) + i * kCellBlocks, kCellBlocks);
   }
   if (entry.arrival == Arrival::kPending) {
     core_.state.AddUnsealed(chain, std::move(entry), MemoryLocation(batch.slot, first_block));

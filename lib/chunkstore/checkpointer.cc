@@ -17,14 +17,15 @@ constexpr uint32_t kAnnouncedMaxAtStopRotational = 48;
 }  // namespace
 
 void LogAmount::Add(const BatchHeader& batch) {
-  bytes += batch.descriptor_bytes + uint64_t{batch.payload_blocks} * kBlockBytes;
+  bytes += batch.descriptor_bytes + uint64_t{batch.payload_blocks} * kBlockBytes +
+           uint64_t{batch.cells} * kCellBytes;
   ++rows;
 }
 
 // A hole is a row for each strip.
 void LogAmount::Add(const Record& record) {
   const uint32_t blocks = record.kind == RecordKind::kEntry ? record.entry.block_count : 0;
-  rows += record.payload_blocks > 0 ? record.payload_blocks : 1 + blocks / kStripBlocks;
+  rows += record.data_blocks() > 0 ? record.data_blocks() : 1 + blocks / kStripBlocks;
 }
 
 Checkpointer::Checkpointer(StoreCore& core, uint64_t checkpoint_log_bytes)
@@ -39,7 +40,20 @@ bool Checkpointer::IsDue() const {
   return core_.is_current() && !core_.stopping() &&
          (logged_.bytes - in_begun_.bytes >= log_bytes_ ||
           logged_.rows - in_begun_.rows >= core_.limits.replay_rows ||
-          core_.segments.WantsAnnouncement() || copy_.IsDue());
+          core_.segments.WantsAnnouncement() || copy_.IsDue() || WouldFreeCells());
+}
+
+// When half of the space that large writes can have without garbage collection awaits it.
+bool Checkpointer::WouldFreeCells() const {
+  const CellTable& cells = core_.segments.cells();
+  if (!core_.uses_cells) return false;
+  if (cells.emptied_count() <= std::max<uint64_t>(cells.free_count(), cells.segment_cells()))
+    return false;
+  const Room room = core_.room();
+  const uint32_t free = core_.segments.free_count();
+  const uint32_t spare = free - std::min(free, room.low_segments());
+  return cells.emptied_count() - cells.free_count() >
+         uint64_t{std::max(spare, room.round_segments())} * cells.segment_cells();
 }
 
 Task Checkpointer::CatchUp() {
@@ -114,6 +128,7 @@ Task Checkpointer::Checkpoint() {
   core_.superblock.format_version = copy_.is_extended() ? kFormatVersionMax : kFormatVersion;
   if (copy_.is_extended()) {
     core_.superblock.extension.features |= SuperblockExtension::kCommonFeatures;
+    if (core_.allows_cells) core_.superblock.extension.features |= SuperblockExtension::kCells;
     core_.superblock.extension.copy = copy;
   }
   SP_RETURN_CO(core_.FailIf(co_await core_.WriteSuperblocks()));

@@ -54,6 +54,7 @@ class Checkpointer {
 
  private:
   bool IsDue() const;
+  bool WouldFreeCells() const;
   bool HasWork();
   Task Checkpoint();
   uint32_t SegmentsToAnnounce() const;

@@ -112,6 +112,7 @@ struct StoreUsage {
   uint64_t cleaned_bytes = 0;       // room that moving survivors has won in this life
   uint64_t move_lookups = 0;        // in the index, to find and to move survivors, in this life
   uint64_t defragmented_bytes = 0;  // in this life
+  uint64_t cells_reused = 0;        // likewise
   uint64_t to_clean_bytes = 0;      // until the cleaner rests; 0: it does
   // Holes, or pieces of them, that are not in the index yet: what they free still counts as stored.
   uint64_t trims_under_way = 0;
@@ -338,6 +339,9 @@ class ChunkStore {
     // For tests that write little: it cleans whenever more segments are in use. 0: no such limit.
     uint32_t used_segments_max = 0;
     FragmentLimits fragments = {};
+    // For tests: it aborts if a place is reused that the index, a durable checkpoint or a read
+    // refers to. Opening then reads the whole index.
+    bool checks_places = false;
   };
 
   // Reads the superblocks only: whose disk is it? kNotFound: not one of ours.
@@ -370,6 +374,8 @@ class ChunkStore {
   virtual std::vector<UncertainRange> Uncertain(size_t /*count_max*/) const { return {}; }
   // Changes the disk to format 3, beside I/O. Older programs cannot open it afterwards.
   virtual void UpgradeFormat() {}
+  // The same with the flag for cells (design 4.22), which large writes use from then on.
+  virtual void AllowCells() {}
 
   // Room (design 4.11). Reserve promises `bytes` of payload to later AppendEntry calls, or nothing.
   virtual bool Reserve(uint64_t bytes) = 0;

@@ -77,6 +77,7 @@ StoreUsage ChunkStoreImpl::usage() const {
   usage.cleaned_bytes = survivors_.freed_bytes();
   usage.move_lookups = survivors_.lookups();
   usage.defragmented_bytes = defragmenter_.written_bytes();
+  usage.cells_reused = core_.segments.cells_reused();
   usage.to_clean_bytes = cleaner_.LeftBytes();
   usage.trims_under_way = core_.state.trims_under_way();
   usage.fragmented_bytes = rest_defragmenter_.left_bytes();
@@ -197,6 +198,18 @@ void ChunkStoreImpl::BeforeSeal(Batch& batch) {
   }
 }
 
+// A pending entry in a cell keeps an old segment from being cleaned, so clients get none when space
+// is short. Survivors that fill free cells empty their victim without taking a segment.
+void ChunkStoreImpl::TakeCells(Batch& batch) {
+  const uint32_t free = core_.segments.free_count();
+  const bool is_of_log = batch.owner == &core_.log();
+  if (is_of_log && free <= core_.room().hurry_segments()) return;
+  batch.cells.Take(core_.segments, is_of_log || core_.has_spare_segments());
+  if (core_.segments.free_count() == free) return;
+  cleaner_.Kick();
+  core_.Wake();
+}
+
 uint64_t ChunkStoreImpl::TakeSequences(uint32_t count) {
   const uint64_t first = core_.next_sequence;
   core_.next_sequence += count;
@@ -232,11 +245,12 @@ void ChunkStoreImpl::ApplyBatch(const Batch& batch) {
   checkpointer_.logged().Add(batch.header);
   RecordReader reader(batch.descriptor(), batch.header);
   Record record;
+  uint64_t location = batch.payload_location;
   uint32_t block = 0;
   while (reader.Next(&record)) {
-    core_.state.Apply(record, batch.payload_location + uint64_t{block} * kUnitsPerBlock,
-                      MemoryLocation(batch.slot, block), false);
-    block += record.payload_blocks;
+    core_.state.Apply(record, location, MemoryLocation(batch.slot, block), false);
+    location += uint64_t{record.payload_blocks} * kUnitsPerBlock;
+    block += record.data_blocks();
     checkpointer_.logged().Add(record);
   }
   SP_CHECK(reader.status().ok());
@@ -249,6 +263,9 @@ void ChunkStoreImpl::OnBatchDurable(Batch& batch) {
   if (!is_of_log) {
     if (batch.owner->stream() != StreamId::kIndex) survivors_.OnDurable(batch);
     return;
+  }
+  for (const BatchCells::Part& cell : batch.cells.taken()) {
+    core_.segments.DropHeld(cell.location, cell.blocks);
   }
   if (batch.forced) witnessed_ = batch.header.number;
   idle_timer_.StartIn(kIdle);
@@ -317,6 +334,12 @@ void ChunkStoreImpl::UpgradeFormat() {
   NoteOlderLines();
   checkpointer_.Ask();
   Start(digester_.Run());
+}
+
+void ChunkStoreImpl::AllowCells() {
+  if (core_.closing || std::exchange(core_.allows_cells, true)) return;
+  UpgradeFormat();
+  checkpointer_.Ask();
 }
 
 void ChunkStoreImpl::Close(absl::AnyInvocable<void(absl::Status)> done) {

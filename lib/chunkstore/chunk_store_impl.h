@@ -58,6 +58,7 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   RepairReport repairs() const override { return core_.repairs; }
   std::vector<UncertainRange> Uncertain(size_t count_max) const override;
   void UpgradeFormat() override;
+  void AllowCells() override;
 
   bool Reserve(uint64_t bytes) override;
   void Overdraw(uint64_t bytes) override;
@@ -131,6 +132,7 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   std::optional<uint32_t> TakeSegment(const Batch& batch) override;
   bool MaySeal(const Batch& batch) override;
   void BeforeSeal(Batch& batch) override;
+  void TakeCells(Batch& batch) override;
   uint64_t TakeSequences(uint32_t count) override;
   void OnSealed(Batch& batch) override;
   void OnBatchDurable(Batch& batch) override;

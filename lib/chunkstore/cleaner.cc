@@ -92,6 +92,7 @@ Task Cleaner::MakeSpace() {
   tried_count_ = 0;
   tried_.assign(segments.size(), false);
   not_empty_.clear();
+  if (segments.free_count() <= core_.room().hurry_segments()) core_.segments.CloseCells();
   survivors_.BeginRound();
   const uint64_t retired = core_.index.patches_retired();
   while (core_.ok() && !core_.stopping()) {

@@ -37,6 +37,19 @@ bool RestoreSegments(SegmentTable& segments, const Record& record) {
   return true;
 }
 
+CellRow FullRow(const SegmentTable& segments, uint32_t segment) {
+  CellRow row{segment};
+  std::fill_n(row.indexed_blocks.begin(), segments.cells().segment_cells(), kCellBlocks);
+  return row;
+}
+
+bool RestoreCells(SegmentTable& segments, const Record& record) {
+  const auto restore = [&](const CellRow& row) { return segments.RestoreCells(row); };
+  const auto restore_full = [&](uint32_t segment) { return restore(FullRow(segments, segment)); };
+  return std::ranges::all_of(record.cell_rows, restore) &&
+         std::ranges::all_of(record.full_segments, restore_full);
+}
+
 bool RestoreRun(StoreCore& core, const Record& record) {
   std::vector<Run>& runs = core.index.tree().runs();
   if (record.run.is_first != 0) {
@@ -76,10 +89,17 @@ bool RestoreOwn(StoreCore& core, const Record& record) {
   const auto fits = [&](const IndexEntry& e) {
     return e.is_hole() || core.segments.IsInside(e.location(), 1);
   };
+  for (const CellPlace& cell : record.cells) {
+    if (!core.segments.IsOfCell(cell.location)) return false;
+  }
   switch (record.kind) {
-    case RecordKind::kPendingAt:
-      return record.checksums.empty() ||
-             core.segments.IsInside(record.entry.location, record.entry.block_count);
+    case RecordKind::kPendingAt: {
+      const auto in_batch =
+          static_cast<uint32_t>(record.checksums.size() - record.cells.size() * kCellBlocks);
+      return in_batch == 0 || core.segments.IsInside(record.entry.location, in_batch);
+    }
+    case RecordKind::kCells:
+      return RestoreCells(core.segments, record);
     case RecordKind::kPage:
       return std::ranges::all_of(record.entries, fits);
     case RecordKind::kSegments:
@@ -111,6 +131,7 @@ Contents::Contents(StoreCore& core, CheckpointCopy& copy, std::vector<uint32_t> 
       copy_(copy),
       announced_(std::move(announced)),
       indexed_(indexed = core.segments.indexed()),
+      cells_(core.segments.SnapshotCells()),
       next_serial_(core.index.chunks().next_serial()),
       dropped_(core.index.chunks().dropped().begin(), core.index.chunks().dropped().end()),
       chunks_(core.index.chunks().rows()),
@@ -146,6 +167,7 @@ Task Contents::Write() {
                                   static_cast<uint32_t>(announced_.size())};
   SP_RETURN_CO(co_await Append(RecordKind::kAnnounced, announced, std::span(announced_)));
   SP_RETURN_CO(co_await WriteSegments());
+  SP_RETURN_CO(co_await WriteCells());
   SP_RETURN_CO(co_await WriteRuns());
   SP_RETURN_CO(co_await WriteChunks());
   SP_RETURN_CO(co_await WriteBacklog());
@@ -172,6 +194,39 @@ Task Contents::WriteSegments() {
     if (!any) continue;
     SP_RETURN_CO(co_await Append(RecordKind::kSegments, ListOf(first, rows.size()),
                                  std::span<const SegmentRow>(rows)));
+  }
+  co_return absl::OkStatus();
+}
+
+// A segment without live blocks is left out, since it may have another use by now.
+Task Contents::WriteCells() {
+  std::vector<CellRow> rows;
+  std::vector<uint32_t> full;
+  for (uint32_t number = 0; number < cells_.size(); ++number) {
+    const std::shared_ptr<const CellTable::Page> page = std::move(cells_[number]);
+    for (uint32_t i = 0; page != nullptr && i < page->size(); ++i) {
+      const uint32_t segment = number * CellTable::kPageRows + i;
+      const CellTable::Row& row = (*page)[i];
+      if (!row.has_cells || indexed_[segment] + row.held_blocks == 0) continue;
+      if (core_.uses_cells) core_.segments.FindEmptiedCells(segment, row);
+      if (row.is_counted && row.indexed_blocks == FullRow(core_.segments, segment).indexed_blocks) {
+        full.push_back(segment);
+      } else {
+        rows.push_back({segment, row.is_counted ? 0 : CellRow::kUnknown, row.indexed_blocks});
+      }
+    }
+    co_await core_.Pace(page == nullptr ? 0 : page->size());
+    const size_t least = number + 1 == cells_.size() ? 1 : kRowsPerRecord;
+    if (rows.size() >= least) {
+      SP_RETURN_CO(co_await Append(RecordKind::kCells, ListOf(0, rows.size()),
+                                   std::span<const CellRow>(rows)));
+      rows.clear();
+    }
+    if (full.size() >= least) {
+      SP_RETURN_CO(co_await Append(RecordKind::kCells, ListOf(ListRecord::kFullCells, full.size()),
+                                   std::span<const uint32_t>(full)));
+      full.clear();
+    }
   }
   co_return absl::OkStatus();
 }

@@ -27,6 +27,7 @@ class Contents {
 
  private:
   Task WriteSegments();
+  Task WriteCells();
   Task WriteRuns();
   Task WriteChunks();
   Task WriteBacklog();
@@ -38,6 +39,7 @@ class Contents {
   CheckpointCopy& copy_;
   const std::vector<uint32_t> announced_;
   const std::vector<uint32_t>& indexed_;
+  CellTable::Snapshot cells_;
   const uint64_t next_serial_;
   const std::vector<uint64_t> dropped_;
   ChunkTable::Rows::Snapshot chunks_;

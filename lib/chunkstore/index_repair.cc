@@ -272,7 +272,11 @@ Task IndexRepair::ScanSegments() {
 // The record that proves an entry committed follows the entry, perhaps in another segment.
 Task IndexRepair::Scan(uint32_t segment) {
   std::vector<ScannedBatch> batches;
-  SP_RETURN_CO(co_await ScanSegment(core_, window_, segment, &batches));
+  if (core_.segments[segment].has_cells) {
+    SP_RETURN_CO(co_await ScanCells(core_, segment, &batches));
+  } else {
+    SP_RETURN_CO(co_await ScanSegment(core_, window_, segment, &batches));
+  }
   for (const ScannedBatch& batch : batches) SP_RETURN_CO(co_await OfferBatch(batch));
   const std::vector<ScannedBlock> waiting = std::exchange(maybe_voided_, {});
   for (const ScannedBlock& found : waiting) SP_RETURN_CO(co_await Offer(found));
@@ -299,8 +303,13 @@ Task IndexRepair::OfferBatch(const ScannedBatch& batch) {
                     Version::FromRaw(record.version.version));
     }
     blocks.clear();
-    if (has_live_data || record.payload_blocks == 0)
+    if (has_live_data || record.data_blocks() == 0) {
       AddBlocks(record, at / kLocationUnitBytes, &blocks);
+      // Only a cell's own descriptor says what it holds now.
+      const auto in_cells =
+          blocks.begin() + record.PlaceAt(0).cells_from * (record.cell_blocks > 0);
+      blocks.erase(in_cells, in_cells + record.cell_blocks);
+    }
     for (const ScannedBlock& found : blocks) SP_RETURN_CO(co_await Offer(found));
   }
   co_return absl::OkStatus();

@@ -135,14 +135,17 @@ Task Inspector::InspectTable(InspectOp* op, bool* is_done) {
 }
 
 // It may end in the middle of a batch: what dies there meanwhile stays as it is until the segment
-// is free, and then the visit is over.
+// is free, and then the visit is over. A cell may be used again, so it is verified in one step.
 Task Inspector::InspectBatches(InspectOp* op, bool* is_done) {
   SegmentWalk& walk = *visit_->walk;
   const uint32_t step_bytes = op->is_short ? kShortBytes : kInspectedBytes;
   walk.set_window_bytes(step_bytes);
   const uint64_t until = walk.at() + step_bytes;
-  for (uint64_t read_bytes = 0; read_bytes < step_bytes && !core_.closing;) {
-    if (visit_->next_piece < walk.live().pieces.size()) {
+  const bool has_cells = core_.segments[visit_->segment].has_cells;
+  for (uint64_t read_bytes = 0; !core_.closing;) {
+    const bool has_pieces = visit_->next_piece < walk.live().pieces.size();
+    if (read_bytes >= step_bytes && !(has_cells && has_pieces)) break;
+    if (has_pieces) {
       SP_RETURN_CO(co_await VerifySome(op, &read_bytes));
       continue;
     }
@@ -190,6 +193,7 @@ Task Inspector::VerifySome(InspectOp* op, uint64_t* read_bytes) {
 bool Inspector::OnWalkEnded() {
   Visit& visit = *visit_;
   const bool is_open = core_.segments[visit.segment].state == SegmentTable::State::kOpen;
+  if (visit.walk->has_seen_all_cells()) return true;
   if (visit.blocks_found >= core_.segments.indexed()[visit.segment]) return true;
   if (core_.index.chunks().has_dropped()) return false;
   if (visit.is_second_walk) {
@@ -228,7 +232,7 @@ Task Inspector::Search(InspectOp* op, bool* is_done) {
   SP_RETURN_CO(co_await NextBatch(&goes_on));
   if (goes_on) {
     visit_->is_searching = false;
-    co_return absl::OkStatus();
+    co_return co_await InspectBatches(op, is_done);
   }
   for (const LivePiece& piece : hidden.pieces) {
     bool is_intact = false;

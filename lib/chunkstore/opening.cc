@@ -15,6 +15,22 @@ constexpr uint64_t kNearlyFullFreeBytes = uint64_t{4} << 30;
 constexpr uint64_t kPagesAtOpen = 2048;
 constexpr uint64_t kPagesAtOpenRotational = 8;
 
+// Adds the blocks that the tree refers to.
+Task AuditTree(StoreCore& core, PlaceAudit& audit) {
+  KeyRange rest{PatchKey(), LastKeyOfChunk(kSerialMax)};
+  const auto add = [&](const Patch& patch) {
+    for (const uint32_t i : BlocksOf(patch.mask)) {
+      if (!patch.entries[i].is_hole()) audit.Refer(patch.entries[i].location(), 1, 1);
+    }
+    rest.first = patch.key.Next();
+    return true;
+  };
+  for (Index::Hold hold(core.cache); !core.index.tree().Walk(rest, hold, add);) {
+    SP_RETURN_CO(co_await core.Await(hold));
+  }
+  co_return absl::OkStatus();
+}
+
 }  // namespace
 
 Task ChunkStoreImpl::Open(uint32_t* percent) {
@@ -42,9 +58,12 @@ Task ChunkStoreImpl::Recover(uint32_t* percent) {
     Start(checkpointer_.Run());
     Start(settler_.Run());
   };
-  SP_RETURN_CO(co_await recovery.WalkIndex());
   const bool current = core_.is_current();
+  const bool is_audited = core_.checks_places && current && core_.repair == Repair::kNone;
+  PlaceAudit* const audit = is_audited ? &core_.segments.StartAudit() : nullptr;
+  SP_RETURN_CO(co_await recovery.WalkIndex());
   if (current) SP_RETURN_CO(co_await recovery.ApplyIndex());
+  if (is_audited) SP_RETURN_CO(co_await AuditTree(core_, *audit));
   SP_RETURN_CO(co_await recovery.WalkLog());
   // Found now, or by a recovery that was cut off before its note was durable.
   damaged_ = recovery.damaged() || (core_.superblock.flags & Superblock::kDamaged) != 0;

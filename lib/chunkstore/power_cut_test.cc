@@ -27,6 +27,7 @@ struct Plan {
   bool ignore_durable = false;
   uint64_t checkpoint_log_bytes = 64 << 10;
   bool upgrades = false;  // to format 3, after some work
+  bool has_cells = false;
 
   std::optional<IndexLimits> limits() const {
     return seed % 2 == 0 ? std::optional(kTinyLimits) : std::nullopt;
@@ -50,6 +51,8 @@ Outcome RunPlan(const env::MemoryDisk& start, const Plan& plan) {
   BufferPool pool;
   env::MemoryDisk disk = start;
   StoreModel model(plan.seed);
+  model.set_large(plan.has_cells);
+  if (plan.has_cells) model.set_chunks(1);
   Random cuts(plan.seed * 1000003 + plan.cut_at);
   Outcome outcome;
   uint64_t reported = 0;
@@ -57,7 +60,10 @@ Outcome RunPlan(const env::MemoryDisk& start, const Plan& plan) {
     StoreLife life(&disk, pool, plan.checkpoint_log_bytes, plan.ignore_durable);
     if (plan.cut_at != 0) disk.CutPowerAt(disk.operations() + plan.cut_at);
     const uint64_t before = disk.operations();
-    if (life.Open(plan.limits()).ok()) Work(life, model);
+    if (life.Open(plan.limits()).ok()) {
+      if (plan.has_cells) life.store().AllowCells();
+      Work(life, model);
+    }
     if (plan.upgrades && life.open() && !disk.power_lost()) {
       life.store().UpgradeFormat();
       Work(life, model);
@@ -77,6 +83,7 @@ Outcome RunPlan(const env::MemoryDisk& start, const Plan& plan) {
       disk.PowerCut(cuts);
     }
     StoreLife life(&disk, pool, plan.checkpoint_log_bytes, plan.ignore_durable);
+    if (plan.has_cells) life.CheckPlaces();
     const absl::Status opened = life.Open(plan.limits());
     EXPECT_TRUE(opened.ok()) << opened << " cut at " << plan.cut_at << " seed " << plan.seed;
     if (!life.open()) break;
@@ -118,6 +125,19 @@ TEST(PowerCutTest, AtEveryOperationOfTheChangeToFormat3AndAfterIt) {
     for (uint64_t at = first; at <= last && !HasFailure(); ++at) {
       EXPECT_TRUE(RunPlan(disk, {.seed = seed, .cut_at = at, .upgrades = true}).cut);
     }
+  }
+}
+
+TEST(PowerCutTest, WithCellsFromTheirFlagOn) {
+  BufferPool pool;
+  const env::MemoryDisk disk = Formatted(pool);
+  // --gtest_repeat gives further seeds.
+  static uint64_t seed = 0;
+  Plan plan{.seed = ++seed, .checkpoint_log_bytes = 2 << 20, .has_cells = true};
+  const uint64_t operations = RunPlan(disk, plan).operations;
+  ASSERT_GT(operations, 60u);
+  for (plan.cut_at = 1; plan.cut_at <= operations && !HasFailure(); ++plan.cut_at) {
+    EXPECT_TRUE(RunPlan(disk, plan).cut);
   }
 }
 

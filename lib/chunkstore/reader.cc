@@ -37,7 +37,7 @@ void Reader::FindPending(const ReadOp& op, const ChainState& chain, uint32_t blo
     result.checksum = e.checksums[i];
     // Blocks of an unsealed batch are counted in blocks, those on the device in units.
     locations_[block - op.blocks.first] =
-        it->location + (IsMemory(it->location) ? i : uint64_t{i} * kUnitsPerBlock);
+        it->is_sealed() ? it->payload.LocationOf(i) : it->payload.location + i;
   }
 }
 

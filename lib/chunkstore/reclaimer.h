@@ -1,7 +1,7 @@
-// Makes segments free that have come through the gate; discards them first, where the device says
-// that this is worth it (design 4.10).
+// Makes segments and cells free that have come through the gate; discards them first, where the
+// device says that this is worth it (design 4.10).
 //
-// Always holds: a segment is not written while it is being discarded.
+// Always holds: nothing is written while it is being discarded.
 #pragma once
 
 #include "lib/chunkstore/store_core.h"
@@ -18,6 +18,9 @@ class Reclaimer {
 
  private:
   bool HasWork() const { return !core_.stopping() && core_.segments.MayRelease(); }
+  Task FreeSegment();
+  Task FreeCells();
+  Task Discard(uint64_t offset_bytes, uint64_t size_bytes);
 
   StoreCore& core_;
   bool discards_;

@@ -9,6 +9,27 @@
 #include "lib/base/crc32c.h"
 
 namespace storpool::chunkstore {
+namespace {
+
+// Of a batch of the log, as far as it is in the batch. Adds the cells that have the rest.
+bool IsPayloadIntact(std::span<const uint8_t> descriptor, const BatchHeader& header,
+                     std::span<const uint8_t> payload, std::vector<CellPlace>* cells) {
+  RecordReader reader(descriptor, header);
+  for (Record record; reader.Next(&record);) {
+    if (record.data_blocks() > 0 && record.kind != RecordKind::kEntry) return false;
+    cells->insert(cells->end(), record.cells.begin(), record.cells.end());
+    const EntryRecord& e = record.entry;
+    for (uint32_t n = 0; n < record.payload_blocks; ++n, payload = payload.subspan(kBlockBytes)) {
+      const uint32_t i = record.BlockInBatch(n);
+      const uint32_t seed = ChecksumSeed(LineageId(e.lineage), ChunkIndex(e.chunk),
+                                         e.first_block + i, Version::FromRaw(e.version));
+      if ((Crc32c(payload.first(kBlockBytes)) ^ seed) != record.checksums[i]) return false;
+    }
+  }
+  return reader.status().ok();
+}
+
+}  // namespace
 
 void Recovery::Report(uint32_t from, uint32_t to, uint64_t done, uint64_t of) const {
   if (percent_ == nullptr || of == 0) return;
@@ -280,21 +301,29 @@ Task Recovery::VerifyPayload(const Accepted& batch, bool* valid) {
   *valid = false;
   if (absl::IsDataLoss(read)) co_return absl::OkStatus();
   SP_RETURN_CO(read);
-  std::span<const uint8_t> payload = window_.At(at).subspan(padded);
-  RecordReader reader(window_.At(at), h);
-  Record record;
-  *valid = true;
-  while (*valid && reader.Next(&record)) {
-    for (uint32_t i = 0; i < record.payload_blocks; ++i) {
-      const EntryRecord& e = record.entry;
-      const uint32_t seed = ChecksumSeed(LineageId(e.lineage), ChunkIndex(e.chunk),
-                                         e.first_block + i, Version::FromRaw(e.version));
-      *valid = *valid && record.kind == RecordKind::kEntry &&
-               (Crc32c(payload.first(kBlockBytes)) ^ seed) == record.checksums[i];
-      payload = payload.subspan(kBlockBytes);
-    }
+  std::vector<CellPlace> cells;
+  *valid = IsPayloadIntact(window_.At(at), h, window_.At(at).subspan(padded), &cells);
+  for (size_t i = 0; *valid && i < cells.size(); ++i) {
+    SP_RETURN_CO(co_await VerifyCell(h, cells[i], valid));
   }
-  if (!reader.status().ok()) *valid = false;
+  co_return absl::OkStatus();
+}
+
+// With its descriptor, which scrubs, cleaning and repairs rely on.
+Task Recovery::VerifyCell(const BatchHeader& batch, CellPlace cell, bool* valid) {
+  *valid = false;
+  if (!core_.segments.IsOfCell(cell.location)) co_return absl::OkStatus();
+  const uint64_t at = cell.location * kLocationUnitBytes;
+  ScannedBatch found;
+  SP_RETURN_CO(co_await LoadCell(core_, at - kCellDescriptorBytes, &found));
+  if (found.descriptor.empty() ||
+      found.order() != BatchOrder(batch.incarnation, batch.first_sequence))
+    co_return absl::OkStatus();
+  const Buffer payload = core_.pool.Allocate(size_t{kCellBlocks} * kBlockBytes);
+  const absl::Status read = co_await ReadDevice(core_.device, at, payload.span());
+  if (!read.ok()) co_return absl::IsDataLoss(read) ? absl::OkStatus() : read;
+  std::vector<CellPlace> none;
+  *valid = IsPayloadIntact(found.bytes(), found.header, payload.span(), &none);
   co_return absl::OkStatus();
 }
 

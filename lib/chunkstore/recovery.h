@@ -74,6 +74,7 @@ class Recovery {
   Task TryBatch(Walk* walk, uint32_t segment, uint32_t offset, bool* accepted);
   Task VerifyTail(Walk* walk);
   Task VerifyPayload(const Accepted& batch, bool* valid);
+  Task VerifyCell(const BatchHeader& batch, CellPlace cell, bool* valid);
   Task DropTornBatches(Walk* walk);
   Task LookForWitness(const Walk& walk);
   Task ScanForMark(uint32_t segment, uint32_t from, uint64_t least, uint64_t above);
@@ -81,6 +82,7 @@ class Recovery {
   Task AfterBatch(const BatchHeader& batch);
   void RestoreFromHeader(uint32_t segment);
   void Pin(uint32_t segment);
+  Task PinCells();
   Task ListFree(std::span<const uint32_t> announced);
   Task ForEachSegment(absl::FunctionRef<void(uint32_t)> visit);
   Walk StartOf(StreamId stream) const;

@@ -13,7 +13,7 @@ absl::Status CheckpointDamage() { return IndexDamage("a batch of its checkpoint 
 // What only a checkpoint may say is not believed of the log.
 bool IsOfContents(RecordKind kind) {
   return (kind >= RecordKind::kRun && kind <= RecordKind::kHandedOver) ||
-         kind == RecordKind::kUncertain;
+         kind == RecordKind::kUncertain || kind == RecordKind::kCells;
 }
 
 // A record of the log, and each row of the backlog, is looked for in tables that are too large for
@@ -211,6 +211,7 @@ Task Recovery::ListFreeSegments() {
   for (const uint32_t segment : core_.copy_segments) Pin(segment);
   for (const uint32_t segment : core_.contents_segments) Pin(segment);
   for (const Accepted& batch : log_.batches) Pin(batch.segment);
+  SP_RETURN_CO(co_await PinCells());
   const auto judge = [&](uint32_t i) {
     const SegmentTable::State state = segments[i].state;
     if (segments.LiveBlocks(i) > 0) {
@@ -221,6 +222,22 @@ Task Recovery::ListFreeSegments() {
   };
   SP_RETURN_CO(co_await ForEachSegment(judge));
   co_return co_await ListFree(announced_);
+}
+
+Task Recovery::PinCells() {
+  const auto pin = [this](const Record& record, uint64_t) {
+    for (const CellPlace& cell : record.cells) {
+      if (!core_.segments.IsOfCell(cell.location))
+        return absl::DataLossError("a record names a place that is no cell");
+      core_.segments.RestoreUseOf(cell);
+      pinned_.insert(core_.segments.SegmentOf(cell.location));
+    }
+    return absl::OkStatus();
+  };
+  for (const Accepted& batch : log_.batches) {
+    if (batch.header.cells > 0) SP_RETURN_CO(co_await Visit(batch, pin));
+  }
+  co_return absl::OkStatus();
 }
 
 Task Recovery::ListFree(std::span<const uint32_t> announced) {

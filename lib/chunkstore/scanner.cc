@@ -249,7 +249,10 @@ Task Scanner::RunPending(ChainId chain, Version above,
     for (const PendingEntry& p : state->pending) {
       if (p.entry.version <= above) continue;
       if (p.entry.kind == EntryKind::kData) {
-        fetches.push_back({entries.size(), p.location, 0, p.entry.place.blocks.count});
+        const auto add = [&](uint32_t first, uint32_t count, uint64_t location) {
+          fetches.push_back({entries.size(), location, first, count});
+        };
+        p.payload.ForEachPart(p.entry.place.blocks.count, add);
       }
       entries.push_back(p.entry);
     }

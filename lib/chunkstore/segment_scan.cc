@@ -1,6 +1,7 @@
 #include "lib/chunkstore/segment_scan.h"
 
 #include <cstring>
+#include <utility>
 
 #include "lib/base/crc32c.h"
 
@@ -55,6 +56,34 @@ Task ScanSegment(StoreCore& core, DeviceWindow& window, uint32_t segment,
   co_return core.failure;
 }
 
+Task LoadCell(StoreCore& core, uint64_t at, ScannedBatch* cell) {
+  const Buffer bytes = core.pool.Allocate(kCellDescriptorBytes);
+  const absl::Status read = co_await ReadDevice(core.device, at, bytes.span());
+  if (!read.ok()) co_return absl::IsDataLoss(read) ? absl::OkStatus() : read;
+  BatchHeader h;
+  if (!ParseBatchHeader(bytes.span(), &h, BatchHeader::kCellMagic).ok() ||
+      h.store != core.superblock.store || h.offset_bytes != core.segments.OffsetInSegment(at) ||
+      h.descriptor_bytes != kCellDescriptorBytes || h.payload_blocks > kCellBlocks) {
+    co_return absl::OkStatus();
+  }
+  *cell = {h, core.segments.SegmentOf(at / kLocationUnitBytes),
+           std::vector<uint64_t>(bytes.size() / sizeof(uint64_t))};
+  std::memcpy(cell->descriptor.data(), bytes.data(), bytes.size());
+  co_return absl::OkStatus();
+}
+
+Task ScanCells(StoreCore& core, uint32_t segment, std::vector<ScannedBatch>* cells) {
+  for (uint32_t i = 0; i < core.segments.cells().segment_cells(); ++i) {
+    ScannedBatch cell;
+    SP_RETURN_CO(co_await LoadCell(core, core.segments.OffsetOf(segment) + OffsetOfCell(i), &cell));
+    if (cell.segment == segment &&
+        cell.header.segment_sequence == core.segments[segment].sequence) {
+      cells->push_back(std::move(cell));
+    }
+  }
+  co_return core.failure;
+}
+
 Task CheckBlock(StoreCore& core, ChunkKey chunk, uint32_t block, IndexEntry entry,
                 bool* is_intact) {
   const Buffer bytes = core.pool.Allocate(kBlockBytes);
@@ -66,8 +95,10 @@ Task CheckBlock(StoreCore& core, ChunkKey chunk, uint32_t block, IndexEntry entr
 }
 
 void AddBlocks(const Record& record, uint64_t location, std::vector<ScannedBlock>* blocks) {
+  const PayloadPlace place = record.PlaceAt(location);
   if (record.kind == RecordKind::kMoved) {
     const MovedRecord& m = record.moved;
+    location = place.LocationOf(0);
     for (const MovedBlock& b : record.moved_blocks) {
       blocks->push_back({{LineageId(m.lineage), ChunkIndex(m.chunk)},
                          LayerId(m.layer),
@@ -80,11 +111,11 @@ void AddBlocks(const Record& record, uint64_t location, std::vector<ScannedBlock
   const auto kind = static_cast<EntryKind>(e.entry_kind);
   if (record.kind != RecordKind::kEntry || kind == EntryKind::kEmpty) return;
   const Version version = Version::FromRaw(e.version);
-  for (uint32_t i = 0; i < e.block_count; ++i, location += kUnitsPerBlock) {
+  for (uint32_t i = 0; i < e.block_count; ++i) {
     blocks->push_back({KeyOf(e), LayerId(e.layer), e.first_block + i,
                        kind == EntryKind::kHole
                            ? IndexEntry::Make(version, IndexEntry::kHole, 0)
-                           : IndexEntry::Make(version, location, record.checksums[i]),
+                           : IndexEntry::Make(version, place.LocationOf(i), record.checksums[i]),
                        static_cast<Arrival>(e.arrival)});
   }
 }

@@ -44,6 +44,10 @@ Task LoadDescriptor(DeviceWindow& window, uint32_t sector_bytes, uint64_t at, ui
 // The valid batches of the segment's latest use.
 Task ScanSegment(StoreCore& core, DeviceWindow& window, uint32_t segment,
                  std::vector<ScannedBatch>* batches);
+// The cell whose descriptor is at `at`, as a batch; it is left empty if no valid one is there.
+Task LoadCell(StoreCore& core, uint64_t at, ScannedBatch* cell);
+// The valid cells of a segment that has cells, of its present use.
+Task ScanCells(StoreCore& core, uint32_t segment, std::vector<ScannedBatch>* cells);
 // Appends the blocks of an entry or of a move whose payload is at `location`.
 void AddBlocks(const Record& record, uint64_t location, std::vector<ScannedBlock>* blocks);
 // Whether the device has the entry's data at the entry's location.

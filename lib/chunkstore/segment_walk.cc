@@ -12,8 +12,10 @@ constexpr uint32_t kPeekBytes = 16u << 10;
 // Dead blocks between live ones are read along up to here.
 constexpr uint64_t kGapBytes = 64u << 10;
 
+// Of those that are in the batch.
 MovedBlock PayloadBlockOf(const Record& record, uint32_t i) {
   if (record.kind == RecordKind::kMoved) return record.moved_blocks[i];
+  i = record.BlockInBatch(i);
   return {record.entry.version, record.entry.first_block + i, record.checksums[i]};
 }
 
@@ -33,18 +35,53 @@ SegmentWalk::SegmentWalk(StoreCore& core, uint32_t segment, Evidence evidence)
       segment_(segment),
       sequence_(core.segments[segment].sequence),
       evidence_(evidence),
+      has_cells_(core.segments[segment].has_cells),
       at_(core.segments.OffsetOf(segment) + core.superblock.sector_bytes),
       reader_(core, segment) {
   if (evidence == Evidence::kLiveMap) core.segments.CheckLiveMap(segment);
 }
 
 Task SegmentWalk::Next(uint32_t blocks_max, bool* found) {
+  return has_cells_ ? NextCell(blocks_max, found) : NextBatch(blocks_max, found);
+}
+
+// A scrub stops at a cell whose descriptor hides blocks. Cleaning moves what it can.
+Task SegmentWalk::NextCell(uint32_t blocks_max, bool* found) {
+  const CellTable& cells = core_.segments.cells();
+  const auto indexed_in = [&](uint32_t cell) -> size_t {
+    return cells[segment_].is_counted ? cells[segment_].indexed_blocks[cell] : 0;
+  };
+  for (*found = false; !*found && next_cell_ < cells.segment_cells(); ++next_cell_) {
+    const uint64_t begin = at_ = core_.segments.OffsetOf(segment_) + OffsetOfCell(next_cell_);
+    live_ = {};
+    if (indexed_in(next_cell_) > 0 || cells[segment_].held_blocks > 0 ||
+        !cells[segment_].is_counted) {
+      reader_.Forget();
+      SP_RETURN_CO(co_await NextBatch(blocks_max, found));
+    }
+    if (evidence_ == Evidence::kIndex && live_.blocks.size() < indexed_in(next_cell_)) {
+      at_ = begin;
+      live_ = {};
+      *found = false;
+      break;
+    }
+    at_ = begin + kCellBytes;
+  }
+  co_return absl::OkStatus();
+}
+
+bool SegmentWalk::has_seen_all_cells() const {
+  const CellTable& cells = core_.segments.cells();
+  return has_cells_ && next_cell_ == cells.segment_cells() && cells[segment_].is_counted;
+}
+
+Task SegmentWalk::NextBatch(uint32_t blocks_max, bool* found) {
   SP_RETURN_CO(co_await LoadBatch(found));
   if (!*found) {
     reader_.Forget();
     co_return absl::OkStatus();
   }
-  if (header_.payload_blocks > 0) is_among_large_ = HasLargeWrite();
+  if (header_.payload_blocks > 0) is_among_large_ = has_cells_ || HasLargeWrite();
   for (Index::Hold hold(core_.cache); !FindLive(blocks_max, hold);) {
     SP_RETURN_CO(co_await core_.Await(hold));
   }
@@ -91,13 +128,17 @@ Task SegmentWalk::LoadBatch(bool* valid) {
   *valid = false;
   const uint32_t sector = core_.superblock.sector_bytes;
   const uint64_t begin = core_.segments.OffsetOf(segment_);
-  const uint32_t window_bytes = is_among_large_ ? kPeekBytes : window_bytes_;
+  const uint32_t window_bytes = has_cells_        ? kCellBytes
+                                : is_among_large_ ? kPeekBytes
+                                                  : window_bytes_;
+  const uint32_t magic = has_cells_ ? BatchHeader::kCellMagic : BatchHeader::kMagic;
   BatchHeader& h = header_;
   SP_RETURN_CO(co_await reader_.Get(at_, sector, window_bytes, &descriptor_));
-  if (descriptor_.empty() || !LooksLikeBatch(descriptor_.span(), &h)) co_return absl::OkStatus();
+  if (descriptor_.empty() || !LooksLikeBatch(descriptor_.span(), &h, magic))
+    co_return absl::OkStatus();
   payload_at_ = at_ + RoundUp(h.descriptor_bytes, sector);
   SP_RETURN_CO(co_await reader_.Get(at_, payload_at_ - at_, window_bytes, &descriptor_));
-  *valid = !descriptor_.empty() && ParseBatchHeader(descriptor_.span(), &h).ok() &&
+  *valid = !descriptor_.empty() && ParseBatchHeader(descriptor_.span(), &h, magic).ok() &&
            h.offset_bytes == at_ - begin && h.segment_sequence == sequence_ &&
            payload_at_ + uint64_t{h.payload_blocks} * kBlockBytes <=
                begin + core_.segments.segment_bytes();

@@ -4,6 +4,7 @@
 //
 // Always holds: it ends at the first place where no valid batch stands, be that the end of what was
 // written or damage. During a call the segment must have a reader (SegmentTable::AddReader).
+// Cells count as batches. What it has found in one is valid only as long as that reader stays.
 #pragma once
 
 #include <cstdint>
@@ -50,6 +51,8 @@ class SegmentWalk {
   uint64_t at() const { return at_; }
   uint32_t segment() const { return segment_; }
   uint64_t sequence() const { return sequence_; }  // of the segment
+  // It has found all indexed blocks that each cell had when the walk passed it.
+  bool has_seen_all_cells() const;
   uint64_t lookups() const { return lookups_; }
 
   // The payload of piece `first`, and of those behind it that are worth reading along. An empty
@@ -60,6 +63,8 @@ class SegmentWalk {
   Task AwaitReadAhead() { return reader_.AwaitReadAhead(); }
 
  private:
+  Task NextBatch(uint32_t blocks_max, bool* found);
+  Task NextCell(uint32_t blocks_max, bool* found);
   Task LoadBatch(bool* valid);
   bool HasLargeWrite() const;
   bool FindLive(uint32_t blocks_max, Index::Hold& hold);
@@ -72,6 +77,8 @@ class SegmentWalk {
   const uint32_t segment_;
   const uint64_t sequence_;
   const Evidence evidence_;
+  const bool has_cells_;
+  uint32_t next_cell_ = 0;
   uint64_t at_;
   uint64_t lookups_ = 0;
   BatchHeader header_;

@@ -17,10 +17,15 @@ void Add(StateRecords& to, RecordKind kind, const Body& body) {
 
 void AddPending(StateRecords& to, ChainId chain, const PendingEntry& p) {
   EntryRecord record = ToRecord(chain, p.entry);
-  record.location = p.location;
+  record.location = p.payload.location;
   const uint32_t blocks = p.entry.kind == EntryKind::kData ? record.block_count : 0;
-  const auto body = static_cast<uint32_t>(sizeof record + blocks * sizeof(uint32_t));
-  uint8_t* at = to.Add(RecordKind::kPendingAt, body);
+  const auto head = static_cast<uint32_t>(RoundUp(sizeof record + blocks * sizeof(uint32_t), 8));
+  const uint32_t cells = blocks > 0 ? p.payload.cell_count : 0;
+  uint8_t* at = to.Add(RecordKind::kPendingAt, head + cells * sizeof(CellPlace));
+  for (uint32_t i = 0; i < cells; ++i) {
+    const CellPlace cell{p.payload.cells[i]};
+    std::memcpy(at + head + i * sizeof cell, &cell, sizeof cell);
+  }
   std::memcpy(at, &record, sizeof record);
   auto* crcs = reinterpret_cast<uint32_t*>(at + sizeof record);
   for (uint32_t i = 0; i < blocks; ++i) {
@@ -101,7 +106,7 @@ void AddChains(StateRecords& to, const StoreState& state) {
     }
     AddSessions(to, id, r);
     for (const PendingEntry& p : chain.pending) {
-      if (!IsMemory(p.location)) AddPending(to, id, p);  // unsealed ones come in the log
+      if (p.is_sealed()) AddPending(to, id, p);  // unsealed ones come in the log
     }
   }
 }

@@ -30,6 +30,7 @@ StoreCore::StoreCore(const ChunkStore::Options& options, const Superblock& read,
       budget_bytes(options.budget_bytes),
       shared_budget(options.shared_budget),
       is_only_read(options.is_only_read),
+      checks_places(options.checks_places),
       used_segments_max(options.used_segments_max),
       repair(options.repair),
       limits(LimitsOf(options, read)),
@@ -76,9 +77,10 @@ uint64_t StoreCore::index_bytes() const {
 // Up to a third of the tables is what merges have yet to take away. A checkpoint writes both memory
 // tables, moves half a segment of tables, and writes the contents.
 Room StoreCore::room() const {
-  const uint64_t contents = index_bytes() - table_bytes + table_bytes / 4096 + state_bytes +
-                            uint64_t{segments.size()} * sizeof(SegmentRow) +
-                            index.backlog().size() * sizeof(BacklogRow);
+  const uint64_t contents =
+      index_bytes() - table_bytes + table_bytes / 4096 + state_bytes +
+      uint64_t{segments.size()} * (sizeof(SegmentRow) + (allows_cells ? sizeof(CellRow) : 0)) +
+      index.backlog().size() * sizeof(BacklogRow);
   Room room = Room::Of(segments.size(), segments.segment_bytes(), index_bytes() - table_bytes / 3,
                        3 * limits.memory_table_bytes + segments.segment_bytes() / 2 + contents);
   room.SetLive(state.stored_bytes() + index_bytes());
@@ -101,10 +103,15 @@ Task StoreCore::WriteSuperblocks() {
   ++superblock.generation;
   Buffer block = pool.Allocate(kSuperblockBytes);
   EncodeSuperblock(superblock, block.span());
+  Instant began;
   for (int copy = 0; copy < 2; ++copy) {  // never both at once (4.1)
+    began = reactor.Now();
     SP_RETURN_CO(
         co_await WriteDevice(device, SuperblockOffset(superblock.size_bytes, copy), block.span()));
   }
+  // Virtual disks often only claim to rotate. No head crosses the whole disk this fast.
+  if (reactor.Now() - began < fragments.seek_min * 3) may_seek_ = false;
+  uses_cells = has_cells_flag() && !may_seek_ && journal == nullptr;
   if (journal != nullptr) journal->writer().table().header.disk_generation = superblock.generation;
   may_split = (superblock.extension.features & SuperblockExtension::kSplits) != 0;
   co_return absl::OkStatus();

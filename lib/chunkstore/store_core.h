@@ -48,6 +48,9 @@ class StoreCore {
   // False while a disk of an older format is being opened.
   bool is_current() const { return superblock.format_version >= kFormatVersion; }
   bool is_extended() const { return superblock.format_version == kFormatVersionMax; }
+  bool has_cells_flag() const {
+    return (superblock.extension.features & SuperblockExtension::kCells) != 0;
+  }
   bool index_is_rotational() const { return device.info().rotational && journal == nullptr; }
   void Fail(const absl::Status& status) { host_.OnDeviceFailed(status); }
   // The same, if it is an error; returns the store's status.
@@ -96,6 +99,7 @@ class StoreCore {
   const uint64_t budget_bytes;
   const std::shared_ptr<SharedBudget> shared_budget;  // may be null
   const bool is_only_read;
+  const bool checks_places;
   const uint32_t used_segments_max;
   const Repair repair;
   const IndexLimits limits;
@@ -112,6 +116,8 @@ class StoreCore {
   WriteLoad load;
   bool writes_extended = is_extended();  // the next checkpoint is of format 3
   bool may_split = false;                // both superblocks announce such records
+  bool allows_cells = has_cells_flag();  // the next checkpoint sets that flag
+  bool uses_cells = false;               // both superblocks have it, and the disk is no hard disk
   bool closing = false;
   bool log_waits = false;           // for a segment, a checkpoint or the backlog
   bool clients_write = false;       // the log has had payload a moment ago
@@ -144,6 +150,7 @@ class StoreCore {
   std::vector<std::coroutine_handle<>> paced_;
   std::vector<std::coroutine_handle<>> resuming_;
   env::Timer next_turn_;
+  bool may_seek_ = device.info().rotational;
   uint64_t steps_ = 0;
   uint64_t turn_began_at_ = 0;  // in steps
 };

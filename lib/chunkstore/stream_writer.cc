@@ -18,12 +18,13 @@ Batch::Batch(BufferPool& pool, StreamWriter* stream, uint32_t slot_number)
     : slot(slot_number),
       owner(stream),
       memory(pool.Allocate(StreamWriter::kHeaderRoom + kDescriptorBytesMax)),
-      writer(memory.span().subspan(StreamWriter::kHeaderRoom)) {
+      writer(memory.span().subspan(StreamWriter::kHeaderRoom)),
+      cells(pool, *this) {
   op = Op::kWrite;
   durable = true;
   // Now, not when a batch that is seldom needed grows on the path of a write.
   parts.reserve(kPartsMax);
-  slice_list.reserve(kPartsMax + 1);
+  slice_list.reserve(kPartsMax + 1 + kBatchCellsMax);
 }
 
 void Batch::OnDone(const absl::Status& status) { owner->OnBatchDone(*this, status); }
@@ -43,6 +44,25 @@ const uint8_t* Batch::PayloadBlock(uint32_t block) const {
                                [](uint32_t b, const Part& p) { return b < p.first_block; });
   --part;
   return part->data.data() + size_t{block - part->first_block} * kBlockBytes;
+}
+
+const uint8_t* Batch::FindBlock(uint64_t location) const {
+  for (const BatchCells::Part& cell : cells.taken()) {
+    const uint64_t block = (location - cell.location) / kUnitsPerBlock;
+    if (block < cell.blocks) return cell.data + block * kBlockBytes;
+  }
+  uint64_t block = (location - payload_location) / kUnitsPerBlock;  // It wraps around.
+  if (block >= header.payload_blocks) return nullptr;
+  for (const BatchCells::Part& cell : cells.taken()) {
+    if (block >= cell.first_block) block += cell.blocks;
+  }
+  return PayloadBlock(static_cast<uint32_t>(block));
+}
+
+void Batch::OfferToCell(uint8_t* place, uint32_t first, uint32_t count) {
+  const Part& part = parts.back();
+  cells.Offer(
+      {place, part.data.data() + size_t{first} * kBlockBytes, part.first_block + first, count});
 }
 
 void Batch::AddPayload(Buffer data) {
@@ -76,9 +96,10 @@ Batch* StreamWriter::NewBatch() {
   spare_.pop_back();
   batch->writer.Reset();
   batch->parts.clear();
+  batch->cells.Reset();
   batch->payload_blocks = 0;
   batch->last_position = 0;
-  batch->drain_first = batch->forced = batch->ends_segment = batch->sealed = batch->done = false;
+  batch->drain_first = batch->forced = batch->ends_segment = batch->sealed = false;
   return batch;
 }
 
@@ -110,7 +131,7 @@ uint32_t StreamWriter::FitSegment(uint32_t record_bytes, uint32_t blocks) {
 
 uint32_t StreamWriter::BytesOf(const Batch& batch) const {
   return static_cast<uint32_t>(RoundUp(batch.writer.bytes(), superblock_.sector_bytes)) +
-         batch.payload_blocks * kBlockBytes;
+         (batch.payload_blocks - batch.cells.blocks()) * kBlockBytes;
 }
 
 void StreamWriter::PokeBut(size_t last) {
@@ -174,6 +195,7 @@ bool StreamWriter::Seal(Batch& batch) {
   if (const uint32_t padding = PaddingOf(batch); padding > 0) {
     batch.writer.Add(RecordKind::kPadding, padding - sizeof(RecordHeader));
   }
+  if (batch.cells.has_offers()) host_.TakeCells(batch);
   const BatchName before = last_;
   FillHeader(batch);
   if (first) {
@@ -208,7 +230,8 @@ void StreamWriter::FillHeader(Batch& batch) {
   h.ends_segment = batch.ends_segment ? 1 : 0;
   h.record_count = batch.writer.records();
   h.descriptor_bytes = batch.writer.bytes();
-  h.payload_blocks = batch.payload_blocks;
+  h.payload_blocks = batch.payload_blocks - batch.cells.blocks();
+  h.cells = static_cast<uint32_t>(batch.cells.taken().size());
   h.first_sequence = host_.TakeSequences(std::max<uint32_t>(h.record_count, 1));
   h.mark = durable_number_;
   h.segment_sequence = segments_[segment_].sequence;
@@ -229,24 +252,42 @@ void StreamWriter::Submit(Batch& batch, bool first_in_segment) {
   const uint32_t extra = first_in_segment ? superblock_.sector_bytes : 0;
   batch.slice_list.clear();
   batch.slice_list.push_back({batch.memory.data() + kHeaderRoom - extra, padded + extra});
-  for (const Batch::Part& part : batch.parts) {
-    batch.slice_list.push_back({part.data.data(), part.data.size()});
-  }
+  AddPayloadSlices(batch);
   batch.slices = batch.slice_list;
   batch.offset_bytes = segments_.OffsetOf(segment_) + offset_ - extra;
   offset_ += bytes;
-  bytes_written_ += bytes + extra;
+  if (batch.header.cells > 0)
+    batch.cells.PrepareWrites(segments_, batch.header, batch.descriptor());
+  batch.writes_left = 1 + batch.cells.write_count();
+  bytes_written_ += bytes + extra + batch.cells.Queue(device_);
   device_.Queue(&batch);
 }
 
+// Without what goes to cells.
+void StreamWriter::AddPayloadSlices(Batch& batch) {
+  std::span<const BatchCells::Part> cells = batch.cells.taken();
+  for (const Batch::Part& part : batch.parts) {
+    uint8_t* from = part.data.data();
+    const auto add_until = [&](const uint8_t* end) {
+      if (end > from) batch.slice_list.push_back({from, static_cast<size_t>(end - from)});
+    };
+    const size_t end_block = part.first_block + part.data.size() / kBlockBytes;
+    for (; !cells.empty() && cells.front().first_block < end_block; cells = cells.subspan(1)) {
+      add_until(cells.front().data);
+      from = cells.front().data + size_t{cells.front().blocks} * kBlockBytes;
+    }
+    add_until(part.data.data() + part.data.size());
+  }
+}
+
 void StreamWriter::OnBatchDone(Batch& batch, const absl::Status& status) {
-  batch.done = true;
+  --batch.writes_left;
   if (failed_ || !status.ok()) {
     failed_ = true;
     host_.OnDeviceFailed(status);
     return;
   }
-  while (!failed_ && sealed_ > 0 && queue_.front()->done) {
+  while (!failed_ && sealed_ > 0 && queue_.front()->writes_left == 0) {
     Batch* front = queue_.front();
     queue_.erase(queue_.begin());
     --sealed_;
@@ -258,7 +299,7 @@ void StreamWriter::OnBatchDone(Batch& batch, const absl::Status& status) {
 }
 
 bool StreamWriter::has_device_requests() const {
-  return std::ranges::any_of(queue_, [](const Batch* b) { return b->sealed && !b->done; });
+  return std::ranges::any_of(queue_, [](const Batch* b) { return b->writes_left > 0; });
 }
 
 StreamPosition StreamWriter::position() const {
@@ -274,10 +315,7 @@ StreamPosition StreamWriter::position() const {
 
 const uint8_t* StreamWriter::FindUnderWay(uint64_t location) const {
   for (uint32_t i = 0; i < sealed_; ++i) {
-    const Batch& batch = *queue_[i];
-    if (location < batch.payload_location) continue;
-    const uint64_t block = (location - batch.payload_location) / kUnitsPerBlock;
-    if (block < batch.payload_blocks) return batch.PayloadBlock(static_cast<uint32_t>(block));
+    if (const uint8_t* block = queue_[i]->FindBlock(location)) return block;
   }
   return nullptr;
 }

@@ -3,7 +3,7 @@
 //
 // Always holds: batches are sealed in the order they were opened; at most four are under way; one
 // is reported durable only when all before it are; each is one durable device write inside one
-// segment; in steady state nothing is allocated.
+// segment, and those of its cells; in steady state nothing is allocated.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +14,7 @@
 
 #include "absl/status/status.h"
 #include "lib/base/buffer.h"
+#include "lib/chunkstore/batch_cells.h"
 #include "lib/chunkstore/format/format.h"
 #include "lib/chunkstore/format/superblock.h"
 #include "lib/chunkstore/state/pending_set.h"
@@ -40,7 +41,12 @@ class Batch : public env::DeviceIo {
   std::span<const uint8_t> descriptor() const;
   // The memory of a block of the payload.
   const uint8_t* PayloadBlock(uint32_t block) const;
+  // The same by its location, if the sealed batch has it.
+  const uint8_t* FindBlock(uint64_t location) const;
   void AddPayload(Buffer data);
+  // `count` of the blocks that were added last, from their `first` on, may go to a cell. `place` is
+  // the CellPlace for it in their record.
+  void OfferToCell(uint8_t* place, uint32_t first, uint32_t count);
 
   const uint32_t slot;  // for MemoryLocation
   StreamWriter* const owner;
@@ -48,7 +54,8 @@ class Batch : public env::DeviceIo {
   DescriptorWriter writer;
   std::vector<Part> parts;
   std::vector<env::IoSlice> slice_list;
-  uint32_t payload_blocks = 0;
+  BatchCells cells;
+  uint32_t payload_blocks = 0;  // with those for cells
   uint64_t last_position = 0;  // of the log: the last position in it; 0: none
   bool drain_first = false;    // nothing may be under way when it is sealed (R14)
   bool forced = false;         // a witness: written though it has no records
@@ -56,7 +63,7 @@ class Batch : public env::DeviceIo {
 
   // Set when it is sealed.
   bool sealed = false;
-  bool done = false;
+  uint32_t writes_left = 0;
   BatchHeader header;
   uint64_t payload_location = 0;
 };
@@ -70,6 +77,8 @@ class StreamHost {
   virtual bool MaySeal(const Batch& batch) = 0;
   // Last chance to add records.
   virtual void BeforeSeal(Batch& batch) = 0;
+  // For a batch that has parts for cells, when nothing can keep it from being sealed.
+  virtual void TakeCells(Batch& batch) = 0;
   // Gives log-wide sequence numbers.
   virtual uint64_t TakeSequences(uint32_t count) = 0;
   // Location and name are set, the device write is queued after this returns.
@@ -135,6 +144,7 @@ class StreamWriter {
   uint32_t PaddingOf(const Batch& batch) const;
   void FillHeader(Batch& batch);
   void Submit(Batch& batch, bool first_in_segment);
+  static void AddPayloadSlices(Batch& batch);
   void OnBatchDone(Batch& batch, const absl::Status& status);
   uint32_t BytesOf(const Batch& batch) const;
 

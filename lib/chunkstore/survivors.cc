@@ -20,6 +20,14 @@ uint32_t BodyBytes(uint32_t blocks) {
   return static_cast<uint32_t>(sizeof(MovedRecord) + blocks * sizeof(MovedBlock));
 }
 
+// So many of the first blocks belong to the same range.
+uint32_t CountOfOneRange(std::span<const MovedBlock> blocks) {
+  const auto is_of_other = [&](const MovedBlock& b) {
+    return b.block / kCellBlocks != blocks.front().block / kCellBlocks;
+  };
+  return static_cast<uint32_t>(std::ranges::find_if(blocks, is_of_other) - blocks.begin());
+}
+
 }  // namespace
 
 Survivors::Survivors(StoreCore& core)
@@ -53,16 +61,22 @@ std::vector<uint32_t> Survivors::Move(StreamWriter& to, const LiveBlocks& live,
 // Returns how many of the payload's blocks it has taken: those that fit the segment.
 uint32_t Survivors::Append(StreamWriter& to, MovedRecord record, const MovedBlock* blocks,
                            const Buffer& payload, Origin origin) {
-  const auto offered = static_cast<uint32_t>(payload.size() / kBlockBytes);
-  const uint32_t count = to.FitSegment(DescriptorWriter::RecordBytes(BodyBytes(offered)), offered);
+  auto offered = static_cast<uint32_t>(payload.size() / kBlockBytes);
+  const bool may_fill_cell = core_.uses_cells && offered >= kCellBlocksMin;
+  if (may_fill_cell) offered = std::min(CountOfOneRange({blocks, offered}), kCellBlocks);
+  const uint32_t cell_bytes = may_fill_cell && offered >= kCellBlocksMin ? sizeof(CellPlace) : 0;
+  const uint32_t count =
+      to.FitSegment(DescriptorWriter::RecordBytes(BodyBytes(offered) + cell_bytes), offered);
+  const bool fills_cell = cell_bytes > 0 && count == offered;
   record.block_count = count;
-  const uint32_t body = BodyBytes(count);
+  const uint32_t body = BodyBytes(count) + (fills_cell ? cell_bytes : 0);
   Batch& batch = to.OpenFor(DescriptorWriter::RecordBytes(body), count);
   uint8_t* at = batch.writer.Add(RecordKind::kMoved, body);
   std::memcpy(at, &record, sizeof record);
   std::memcpy(at + sizeof record, blocks, count * sizeof(MovedBlock));
   const Buffer part = payload.Slice(0, size_t{count} * kBlockBytes);
   batch.AddPayload(part.size() < kSharedPayloadBytesMin ? core_.pool.Copy(part.span()) : part);
+  if (fills_cell) batch.OfferToCell(at + BodyBytes(count), 0, count);
   OriginsOf(to.stream()).push_back(origin);
   return count;
 }
@@ -103,8 +117,47 @@ std::deque<Survivors::Origin>& Survivors::OriginsOf(StreamId stream) {
   return origins_[stream == StreamId::kSurvivors1 ? 0 : 1];
 }
 
+// A cell that has lost a few blocks may go to another cell, without the gaps.
+bool Survivors::IsWorthJoining(const SegmentWalk& victim) const {
+  const LiveBlocks& live = victim.live();
+  const auto is_of_first_layer = [&](const LivePiece& piece) {
+    return piece.record.layer == live.pieces.front().record.layer;
+  };
+  return core_.uses_cells && core_.segments[victim.segment()].has_cells && live.pieces.size() > 1 &&
+         live.blocks.size() >= kCellBlocksMin &&
+         std::ranges::all_of(live.pieces, is_of_first_layer);
+}
+
+// Moves nothing if a block is damaged.
+Task Survivors::MoveJoined(StreamWriter& to, SegmentWalk& victim, bool* is_moved) {
+  const LiveBlocks& live = victim.live();
+  const Buffer joined = core_.pool.Allocate(live.blocks.size() * kBlockBytes);
+  std::vector<Buffer> payloads;
+  for (size_t i = 0; i < live.pieces.size();) {
+    SP_RETURN_CO(co_await victim.Read(i, &payloads));
+    for (const Buffer& payload : payloads) {
+      const LivePiece& piece = live.pieces[i++];
+      for (uint32_t block = 0; block < piece.record.block_count; ++block) {
+        if (!live.IsIntact(piece, payload, block)) co_return absl::OkStatus();
+      }
+      std::memcpy(joined.data() + piece.first * kBlockBytes, payload.data(), payload.size());
+    }
+  }
+  for (size_t first = 0; first < live.blocks.size();) {
+    const Buffer rest = joined.Slice(first * kBlockBytes, joined.size() - first * kBlockBytes);
+    first += Append(to, live.pieces.front().record, &live.blocks[first], rest, {});
+  }
+  *is_moved = true;
+  co_return co_await SubmitFullBatches(to);
+}
+
 Task Survivors::MoveLive(StreamWriter& to, SegmentWalk& victim) {
   const LiveBlocks& live = victim.live();
+  if (IsWorthJoining(victim)) {
+    bool is_moved = false;
+    SP_RETURN_CO(co_await MoveJoined(to, victim, &is_moved));
+    if (is_moved) co_return absl::OkStatus();
+  }
   std::vector<Buffer> payloads;
   for (size_t i = 0; i < live.pieces.size();) {
     SP_RETURN_CO(co_await victim.Read(i, &payloads));
@@ -211,6 +264,7 @@ void Survivors::Begin(uint32_t victim) {
 
 // The victim may become empty meanwhile, and must not be used again while it is read.
 Task Survivors::MoveOut(uint32_t segment) {
+  core_.segments.RetireCells(segment);
   core_.segments.AddReader(core_.segments.LocationOf(segment));
   SegmentWalk victim(core_, segment, SegmentWalk::Evidence::kLiveMap);
   absl::Status status = co_await MoveAll(segment, victim);
@@ -242,25 +296,26 @@ Task Survivors::MoveAll(uint32_t segment, SegmentWalk& victim) {
   co_return absl::OkStatus();
 }
 
-// Until the index knows them, their segment must not be taken for empty.
+// Until the index knows them, their segment must not be taken for empty. Cells are held already.
 void Survivors::OnSealed(const Batch& batch) {
-  if (batch.payload_blocks > 0)
-    core_.segments.AddHeld(batch.payload_location, batch.payload_blocks);
+  if (batch.header.payload_blocks > 0)
+    core_.segments.AddHeld(batch.payload_location, batch.header.payload_blocks);
 }
 
 void Survivors::OnDurable(const Batch& batch) {
   RecordReader reader(batch.descriptor(), batch.header);
   Record record;
-  uint64_t at = batch.payload_location * kLocationUnitBytes;
+  uint64_t location = batch.payload_location;
   std::deque<Origin>& origins = OriginsOf(batch.owner->stream());
   while (reader.Next(&record)) {
     if (record.kind != RecordKind::kMoved) continue;
     landed_origins_.push_back(origins.front());
     origins.pop_front();
+    const uint64_t at = record.PlaceAt(location).LocationOf(0) * kLocationUnitBytes;
     landed_.pieces.push_back({record.moved, landed_.blocks.size(), at});
     landed_.blocks.insert(landed_.blocks.end(), record.moved_blocks.begin(),
                           record.moved_blocks.end());
-    at = landed_.pieces.back().end();
+    location += uint64_t{record.payload_blocks} * kUnitsPerBlock;
   }
 }
 

@@ -56,6 +56,8 @@ class Survivors {
   StreamId StreamFor(uint32_t victim) const;
   Task MoveOut(uint32_t segment);
   Task MoveAll(uint32_t segment, SegmentWalk& victim);
+  bool IsWorthJoining(const SegmentWalk& victim) const;
+  Task MoveJoined(StreamWriter& to, SegmentWalk& victim, bool* is_moved);
   Task MoveLive(StreamWriter& to, SegmentWalk& victim);
   std::vector<uint32_t> Move(StreamWriter& to, const LiveBlocks& live, const LivePiece& piece,
                              const Buffer& payload, uint64_t sequence);

@@ -262,6 +262,7 @@ std::optional<Sample> SampleOf(RecordKind kind) {
       return Of("padding");
     case RecordKind::kUncertain:  // in no release yet
     case RecordKind::kSplit:
+    case RecordKind::kCells:
       break;
   }
   return std::nullopt;
@@ -356,6 +357,8 @@ std::string BodyOf(const Record& r) {
       return add(r.uncertain), body;
     case RecordKind::kSplit:
       return add(r.split), body;
+    case RecordKind::kCells:
+      return add(r.list), list(r.cell_rows), list(r.full_segments), body;
     case RecordKind::kPadding:
       return body;
   }

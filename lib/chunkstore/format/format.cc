@@ -42,6 +42,19 @@ bool IsVersion(uint64_t raw) { return raw >> 32 <= kEpochMax; }
 bool IsStrip(uint64_t strip) { return strip / kStripsPerChunk < kSerialMax; }
 bool IsTableSize(uint32_t pages) { return pages >= 2 && pages <= kTablePagesMax; }
 
+// `rest` follows the record's other parts, which are padded to 8 bytes.
+bool TakeCells(std::span<const uint8_t> rest, uint32_t ranges, Record* record) {
+  rest = rest.subspan(rest.size() % 8);
+  const size_t count = rest.size() / sizeof(CellPlace);
+  if (count > ranges || !TakeSpan(&rest, count, &record->cells)) return false;
+  const auto unused = std::ranges::find(record->cells, uint64_t{0}, &CellPlace::location);
+  record->cells = record->cells.first(static_cast<size_t>(unused - record->cells.begin()));
+  record->cell_blocks =
+      std::min(record->payload_blocks, static_cast<uint32_t>(record->cells.size()) * kCellBlocks);
+  record->payload_blocks -= record->cell_blocks;
+  return true;
+}
+
 uint32_t HeaderCrc(SegmentHeader header) {
   header.crc = 0;
   return Crc32c(&header, sizeof header);
@@ -78,17 +91,17 @@ uint32_t SealDescriptor(std::span<uint8_t> descriptor) {
   return crc;
 }
 
-bool LooksLikeBatch(std::span<const uint8_t> bytes, BatchHeader* header) {
+bool LooksLikeBatch(std::span<const uint8_t> bytes, BatchHeader* header, uint32_t magic) {
   if (bytes.size() < sizeof *header) return false;
   std::memcpy(header, bytes.data(), sizeof *header);
-  return header->magic == BatchHeader::kMagic && header->stream < kStreams &&
+  return header->magic == magic && header->stream < kStreams &&
          header->descriptor_bytes >= sizeof *header &&
          header->descriptor_bytes <= kDescriptorBytesMax && header->descriptor_bytes % 8 == 0 &&
          header->payload_blocks <= kBatchBlocksMax;
 }
 
-absl::Status ParseBatchHeader(std::span<const uint8_t> bytes, BatchHeader* header) {
-  if (!LooksLikeBatch(bytes, header)) return absl::DataLossError("no batch begins here");
+absl::Status ParseBatchHeader(std::span<const uint8_t> bytes, BatchHeader* header, uint32_t magic) {
+  if (!LooksLikeBatch(bytes, header, magic)) return absl::DataLossError("no batch begins here");
   if (header->descriptor_bytes > bytes.size()) return absl::DataLossError("batch is cut short");
   if (DescriptorCrc(bytes.first(header->descriptor_bytes)) != header->crc) {
     return absl::DataLossError("batch checksum is wrong");
@@ -96,10 +109,50 @@ absl::Status ParseBatchHeader(std::span<const uint8_t> bytes, BatchHeader* heade
   return absl::OkStatus();
 }
 
+PayloadPlace Record::PlaceAt(uint64_t location) const {
+  PayloadPlace place{location};
+  if (!cells.empty() && kind != RecordKind::kMoved) {
+    place.cells_from = BlocksBeforeRange(entry.first_block);
+  }
+  for (const CellPlace& cell : cells) place.cells[place.cell_count++] = cell.location;
+  return place;
+}
+
+void EncodeCellDescriptor(BatchHeader batch, const Record& record, uint32_t cell,
+                          uint32_t offset_bytes, std::span<uint8_t> to) {
+  DescriptorWriter writer(to);
+  const auto add = [&](const auto& head, std::span<const std::byte> rows) {
+    uint8_t* body = writer.Add(record.kind, static_cast<uint32_t>(sizeof head + rows.size()));
+    std::memcpy(body, &head, sizeof head);
+    std::memcpy(body + sizeof head, rows.data(), rows.size());
+  };
+  if (record.kind == RecordKind::kMoved) {
+    add(record.moved, std::as_bytes(record.moved_blocks));
+  } else {
+    const uint32_t first = BlocksBeforeRange(record.entry.first_block) + cell * kCellBlocks;
+    EntryRecord range = record.entry;
+    range.first_block += first;
+    range.block_count = kCellBlocks;
+    add(range, std::as_bytes(record.checksums.subspan(first, kCellBlocks)));
+  }
+  // So the blocks follow the descriptor as in any batch, whatever the size of a sector.
+  writer.Add(RecordKind::kPadding, kCellDescriptorBytes - writer.bytes() - sizeof(RecordHeader));
+  batch.magic = BatchHeader::kCellMagic;
+  batch.record_count = writer.records();
+  batch.descriptor_bytes = writer.bytes();
+  batch.payload_blocks = std::min(record.cell_blocks, kCellBlocks);
+  batch.segment_sequence = record.cells[cell].segment_sequence;
+  batch.offset_bytes = offset_bytes;
+  batch.cells = 0;
+  std::memcpy(to.data(), &batch, sizeof batch);
+  SealDescriptor(to);
+}
+
 RecordReader::RecordReader(std::span<const uint8_t> descriptor, const BatchHeader& header)
     : rest_(descriptor.subspan(sizeof(BatchHeader), header.descriptor_bytes - sizeof(BatchHeader))),
       records_left_(header.record_count),
-      payload_left_(header.payload_blocks) {}
+      payload_left_(header.payload_blocks),
+      cells_left_(header.cells) {}
 
 bool RecordReader::Fail(std::string_view what) {
   status_ = absl::DataLossError("malformed record: " + std::string(what));
@@ -119,12 +172,16 @@ bool RecordReader::Next(Record* record) {
     return Fail("length");
   }
   record->kind = static_cast<RecordKind>(header.kind);
-  record->payload_blocks = 0;
+  record->payload_blocks = record->cell_blocks = 0;
+  record->cells = {};
   if (!Decode(rest.first(header.bytes - sizeof header), record)) {
     return Fail("kind " + std::to_string(header.kind));
   }
   if (record->payload_blocks > payload_left_) return Fail("payload");
   payload_left_ -= record->payload_blocks;
+  const auto cells = static_cast<uint32_t>(record->cell_blocks > 0 ? record->cells.size() : 0);
+  if (cells > cells_left_) return Fail("cells");
+  cells_left_ -= cells;
   rest_ = rest_.subspan(header.bytes);
   --records_left_;
   return true;
@@ -145,7 +202,8 @@ bool RecordReader::DecodeEntry(std::span<const uint8_t> body, Record* record) {
   if (e.entry_kind == static_cast<uint8_t>(EntryKind::kData)) {
     if (e.block_count == 0 || e.block_count > kRequestBlocksMax) return false;
     if (record->kind == RecordKind::kEntry) record->payload_blocks = e.block_count;
-    return TakeSpan(&body, e.block_count, &record->checksums);
+    return TakeSpan(&body, e.block_count, &record->checksums) &&
+           TakeCells(body, CountWholeRanges(e.first_block, e.block_count), record);
   }
   return e.entry_kind == static_cast<uint8_t>(EntryKind::kHole) ||
          e.entry_kind == static_cast<uint8_t>(EntryKind::kEmpty);
@@ -159,7 +217,8 @@ bool RecordReader::DecodeLists(std::span<const uint8_t> body, Record* record) {
     for (const MovedBlock& b : record->moved_blocks) {
       if (b.block >= kBlocksPerChunk || !IsVersion(b.version)) return false;
     }
-    return true;
+    const uint32_t blocks = record->moved.block_count;
+    return TakeCells(body, blocks > 0 && blocks <= kCellBlocks ? 1 : 0, record);
   }
   if (record->kind == RecordKind::kPage) {
     const PageRecord& page = record->page;
@@ -191,6 +250,11 @@ bool RecordReader::DecodeContents(std::span<const uint8_t> body, Record* record)
   if (!Take(&body, &record->list)) return false;
   const uint32_t count = record->list.count;
   if (record->kind == RecordKind::kSegments) return TakeSpan(&body, count, &record->segments);
+  if (record->kind == RecordKind::kCells) {
+    const bool are_full = record->list.argument == ListRecord::kFullCells;
+    return TakeSpan(&body, are_full ? count : 0, &record->full_segments) &&
+           TakeSpan(&body, are_full ? 0 : count, &record->cell_rows);
+  }
   if (record->kind == RecordKind::kChunks) {
     const bool has_digests = record->list.argument == ListRecord::kDigests;
     return TakeSpan(&body, count, &record->chunks) &&
@@ -249,6 +313,7 @@ bool RecordReader::Decode(std::span<const uint8_t> body, Record* record) {
     case RecordKind::kSegments:
     case RecordKind::kChunks:
     case RecordKind::kBacklog:
+    case RecordKind::kCells:
       return DecodeContents(body, record);
     case RecordKind::kAnnounced:
       return Take(&body, &record->announced) && record->announced.count <= kAnnouncedMax &&

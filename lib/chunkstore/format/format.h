@@ -13,6 +13,7 @@
 #include "absl/status/status.h"
 #include "lib/base/buffer.h"
 #include "lib/base/types.h"
+#include "lib/chunkstore/format/cell.h"
 #include "lib/chunkstore/format/records.h"
 
 namespace storpool::chunkstore {
@@ -38,6 +39,7 @@ static_assert(offsetof(SegmentHeader, before) == 40);
 
 struct BatchHeader {
   static constexpr uint32_t kMagic = 0x31425053;  // "SPB1"
+  static constexpr uint32_t kCellMagic = 0x31435053;  // "SPC1"
   uint32_t magic = kMagic;
   uint32_t crc = 0;  // of header and records, this field zero
   uint64_t store = 0;
@@ -53,7 +55,7 @@ struct BatchHeader {
   uint64_t mark = 0;            // the last durable batch of the stream at submission
   uint64_t segment_sequence = 0;
   uint32_t offset_bytes = 0;  // in its segment
-  uint32_t reserved2 = 0;
+  uint32_t cells = 0;         // that hold further payload of its records
 };
 static_assert(sizeof(BatchHeader) == 80);
 static_assert(offsetof(BatchHeader, before_crc) == 32);
@@ -89,6 +91,7 @@ enum class RecordKind : uint8_t {
   kPadding = 27,
   kUncertain = 28,  // format 3
   kSplit = 29,      // format 3
+  kCells = 30,      // format 3
 };
 
 struct RecordHeader {
@@ -125,6 +128,9 @@ struct Record {
   std::span<const ChunkRow> chunks;
   std::span<const ChunkDigest> digests;  // one for each of `chunks`, or none
   std::span<const BacklogRow> backlog;
+  std::span<const CellRow> cell_rows;
+  std::span<const uint32_t> full_segments;  // of cells
+  std::span<const CellPlace> cells;         // that hold blocks of this record
   std::span<const uint32_t> announced_segments;
   std::span<const uint32_t> checksums;
   std::span<const MovedBlock> moved_blocks;
@@ -135,6 +141,15 @@ struct Record {
   std::string_view key;
   std::string_view text;
   uint32_t payload_blocks = 0;  // that this record has in its batch
+  uint32_t cell_blocks = 0;     // and in cells
+
+  uint32_t data_blocks() const { return payload_blocks + cell_blocks; }
+  // Which block of an entry is number `n` of those in its batch.
+  uint32_t BlockInBatch(uint32_t n) const {
+    return n < BlocksBeforeRange(entry.first_block) ? n : n + cell_blocks;
+  }
+  // `location`: of those in its batch.
+  PayloadPlace PlaceAt(uint64_t location) const;
 };
 
 constexpr uint64_t RoundUp(uint64_t value, uint64_t to) { return (value + to - 1) / to * to; }
@@ -146,9 +161,15 @@ bool IsValid(const SegmentHeader& header, uint64_t store);
 uint32_t SealDescriptor(std::span<uint8_t> descriptor);
 // Checks magic, sizes and checksum of the descriptor that begins at `bytes`; a descriptor longer
 // than `bytes` is an error. Does not look into the records.
-absl::Status ParseBatchHeader(std::span<const uint8_t> bytes, BatchHeader* header);
+absl::Status ParseBatchHeader(std::span<const uint8_t> bytes, BatchHeader* header,
+                              uint32_t magic = BatchHeader::kMagic);
 // The header alone, without its checksum: is it worth reading descriptor_bytes of it?
-bool LooksLikeBatch(std::span<const uint8_t> bytes, BatchHeader* header);
+bool LooksLikeBatch(std::span<const uint8_t> bytes, BatchHeader* header,
+                    uint32_t magic = BatchHeader::kMagic);
+// Describes the blocks that `record` of a sealed batch has in its cell number `cell`, which is at
+// `offset_bytes` of its segment.
+void EncodeCellDescriptor(BatchHeader batch, const Record& record, uint32_t cell,
+                          uint32_t offset_bytes, std::span<uint8_t> to);
 
 // Walks the records of a descriptor whose header was parsed. `descriptor` is aligned to 8 bytes.
 class RecordReader {
@@ -169,6 +190,7 @@ class RecordReader {
   std::span<const uint8_t> rest_;
   uint32_t records_left_;
   uint32_t payload_left_;
+  uint32_t cells_left_;
   absl::Status status_;
 };
 

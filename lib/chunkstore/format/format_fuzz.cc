@@ -32,6 +32,10 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     for (const ChunkDigest& d : record.digests) touched += d.bits;
     for (const BacklogRow& b : record.backlog) touched += b.entry.high;
     for (const uint32_t segment : record.announced_segments) touched += segment;
+    for (const CellRow& row : record.cell_rows) touched += row.indexed_blocks.back();
+    for (const uint32_t segment : record.full_segments) touched += segment;
+    record.PlaceAt(0).ForEachPart(record.data_blocks(),
+                                  [&](uint32_t, uint32_t, uint64_t at) { touched += at; });
     for (const char c : record.text) touched += static_cast<uint64_t>(c);
   }
   volatile uint64_t sink = touched;

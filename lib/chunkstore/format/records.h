@@ -231,10 +231,11 @@ struct RunRecord {          // then `count` TableRows; the oldest run comes firs
 };
 static_assert(sizeof(RunRecord) == 16);
 
-struct ListRecord {  // kSegments, kChunks, kBacklog: then `count` rows
+struct ListRecord {  // kSegments, kChunks, kBacklog, kCells: then `count` rows
   static constexpr uint32_t kDropped = 1;
   static constexpr uint32_t kDigests = 2;  // format 3: a ChunkDigest for each row follows the rows
-  uint32_t argument = 0;  // kSegments: the first of them; kChunks: one of the above, or 0
+  static constexpr uint32_t kFullCells = 3;  // kCells: the rows are numbers of segments, 4 bytes
+  uint32_t argument = 0;  // kSegments: the first of them; others: one of the above, or 0
   uint32_t count = 0;
 };
 static_assert(sizeof(ListRecord) == 8);

@@ -68,9 +68,10 @@ struct SuperblockExtension {
   static constexpr uint64_t kSplits = 8;
   static constexpr uint64_t kJournal = 16;    // only on a disk that has one
   static constexpr uint64_t kEncrypted = 32;  // only in a key header (key_header.h)
+  static constexpr uint64_t kCells = 64;
   static constexpr uint64_t kCommonFeatures =
       kCheckpointCopy | kChunkDigests | kUncertainRanges | kSplits;
-  static constexpr uint64_t kKnownFeatures = kCommonFeatures | kJournal;
+  static constexpr uint64_t kKnownFeatures = kCommonFeatures | kJournal | kCells;
   uint32_t crc = 0;  // of the superblock up to its `journal`, this field zero
   uint32_t reserved = 0;
   uint64_t features = 0;  // what the disk may contain; an unknown flag refuses it

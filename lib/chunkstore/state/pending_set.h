@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "lib/base/entry.h"
+#include "lib/chunkstore/format/cell.h"
 
 namespace storpool::chunkstore {
 
@@ -23,7 +24,9 @@ constexpr bool IsMemory(uint64_t location) { return (location & kMemoryLocation)
 
 struct PendingEntry {
   Entry entry;            // without payload
-  uint64_t location = 0;  // in memory until its batch is sealed; holes too
+  PayloadPlace payload;   // in memory until its batch is sealed; holes too
+
+  bool is_sealed() const { return !IsMemory(payload.location); }
 };
 
 class PendingSet {

@@ -1,6 +1,7 @@
 #include "lib/chunkstore/state/segment_table.h"
 
 #include <algorithm>
+#include <numeric>
 #include <utility>
 
 #include "lib/base/check.h"
@@ -14,6 +15,7 @@ uint32_t Distance(uint32_t a, uint32_t b) { return std::max(a, b) - std::min(a, 
 
 SegmentTable::SegmentTable(const Superblock& superblock)
     : live_maps_(superblock.segment_bytes / kBlockBytes),
+      cells_(superblock.segment_bytes),
       segment_bytes_(superblock.segment_bytes),
       free_count_(superblock.segments) {
   live_maps_.Reserve(superblock.segments);
@@ -34,11 +36,14 @@ bool SegmentTable::MakeSomeRows() {
 // With its counter, that of a checkpoint, its place in a list, and the pointer to its live map.
 uint64_t SegmentTable::memory_bytes() const {
   return segments_.size() * (sizeof(Segment) + 3 * sizeof(uint32_t) + sizeof(void*)) +
-         live_map_bytes();
+         live_map_bytes() + cells_.memory_bytes();
 }
 
 void SegmentTable::Restore(uint32_t segment, StreamId stream, uint64_t sequence) {
   Segment& s = segments_[segment];
+  // A segment of cells keeps the header of an earlier use.
+  if (s.has_cells && sequence <= s.sequence) return;
+  RemoveCells(segment);
   if (s.state == State::kFree) --free_count_;
   s.state = State::kClosed;
   s.stream = stream;
@@ -51,14 +56,42 @@ void SegmentTable::RestoreIndexed(uint32_t segment, uint32_t blocks) {
   indexed_blocks_ += blocks;
 }
 
+bool SegmentTable::RestoreCells(CellRow row) {
+  if (row.segment >= size()) return false;
+  Segment& s = segments_[row.segment];
+  if (s.state == State::kFree || s.stream != StreamId::kLog) return false;
+  const auto counts = std::span(row.indexed_blocks).first(cells_.segment_cells());
+  if (std::accumulate(counts.begin(), counts.end(), 0u) != indexed_[row.segment]) {
+    row.flags |= CellRow::kUnknown;
+  }
+  s.has_cells = true;
+  cells_.Restore(row, s.held_blocks);
+  return true;
+}
+
+// Behind an older checkpoint (design 4.20) the segment may have had further uses.
+void SegmentTable::RestoreUseOf(const CellPlace& cell) {
+  const uint32_t segment = SegmentOf(cell.location);
+  const Segment& s = segments_[segment];
+  if (s.state != State::kFree && cell.segment_sequence < s.sequence) return;
+  Restore(segment, StreamId::kLog, cell.segment_sequence);
+  if (!s.has_cells) SP_CHECK(RestoreCells({segment}));
+}
+
+void SegmentTable::RemoveCells(uint32_t segment) {
+  if (std::exchange(segments_[segment].has_cells, false)) cells_.Remove(segment);
+}
+
 std::vector<uint32_t> SegmentTable::ClearIndexed() {
   SP_CHECK(!restored_);
+  cells_.ClearCounts();
   indexed_blocks_ = 0;
   return std::exchange(indexed_, std::vector<uint32_t>(size()));
 }
 
 void SegmentTable::RestoreAsFree(uint32_t segment) {
   SP_CHECK(!restored_ && segments_[segment].state == State::kClosed);
+  RemoveCells(segment);
   segments_[segment].state = State::kFree;
   ++free_count_;
 }
@@ -158,6 +191,7 @@ std::optional<uint32_t> SegmentTable::TakeFarFrom(uint32_t other) {
 }
 
 uint32_t SegmentTable::Open(uint32_t segment, StreamId stream) {
+  if (audit_ != nullptr) audit_->CheckUnused(OffsetOf(segment), segment_bytes_);
   Segment& s = segments_[segment];
   s.state = State::kOpen;
   s.stream = stream;
@@ -177,6 +211,50 @@ void SegmentTable::Close(uint32_t segment) {
   SP_CHECK(segments_[segment].state == State::kOpen);
   segments_[segment].state = State::kClosed;
   OnLess(segment);
+}
+
+std::optional<CellPlace> SegmentTable::TakeCell(uint32_t blocks, bool wants_two,
+                                                bool may_open_segment) {
+  if (cells_.free_count() == 0) {
+    // It need not be announced, since the log names its cells.
+    const std::optional<uint32_t> taken =
+        may_open_segment ? Take(StreamId::kSurvivors1) : std::nullopt;
+    if (!taken) return std::nullopt;
+    open_cells_ = *taken;
+    segments_[*taken].stream = StreamId::kLog;
+    segments_[*taken].has_cells = true;
+    live_maps_.Drop(*taken);
+    cells_.Add(*taken);
+  }
+  const auto [segment, cell] = cells_.Take(wants_two);
+  const uint64_t location =
+      (OffsetOf(segment) + OffsetOfCell(cell) + kCellDescriptorBytes) / kLocationUnitBytes;
+  AuditCells(segment, CellTable::Mask{1} << cell);
+  AddHeld(location, blocks);
+  cells_reused_ += segment != open_cells_;
+  if (segment == open_cells_ && cells_[segment].free == 0) CloseCells();
+  return CellPlace{location, segments_[segment].sequence};
+}
+
+void SegmentTable::AuditCells(uint32_t segment, CellTable::Mask cells) {
+  for (uint32_t cell = 0; audit_ != nullptr && cell < cells_.segment_cells(); ++cell) {
+    if ((cells >> cell & 1) != 0)
+      audit_->CheckUnused(OffsetOf(segment) + OffsetOfCell(cell), kCellBytes);
+  }
+}
+
+void SegmentTable::CloseCells() {
+  if (open_cells_ != kNoSegment) Close(std::exchange(open_cells_, kNoSegment));
+}
+
+void SegmentTable::RetireCells(uint32_t segment) {
+  if (segments_[segment].has_cells) cells_.Retire(segment);
+}
+
+bool SegmentTable::IsOfCell(uint64_t location) const {
+  return IsInside(location, kCellBlocks) &&
+         OffsetInSegment(location * kLocationUnitBytes) % kCellBytes ==
+             OffsetOfCell(0) + kCellDescriptorBytes;
 }
 
 bool SegmentTable::IsInside(uint64_t location, uint32_t blocks) const {
@@ -215,8 +293,12 @@ void SegmentTable::CheckLiveMap(uint32_t segment) {
 void SegmentTable::AddIndexed(uint64_t location) {
   const uint32_t segment = SegmentOf(location);
   live_maps_.Flip(segment, SlotOf(segment, location));
+  if (segments_[segment].has_cells) {
+    cells_.AddIndexed(segment, OffsetInSegment(location * kLocationUnitBytes));
+  }
   ++indexed_[segment];
   ++indexed_blocks_;
+  if (audit_ != nullptr) audit_->Refer(location, 1, 1);
 }
 
 void SegmentTable::DropIndexed(uint64_t location) {
@@ -226,19 +308,28 @@ void SegmentTable::DropIndexed(uint64_t location) {
     return;
   }
   live_maps_.Flip(segment, SlotOf(segment, location));
+  if (segments_[segment].has_cells) {
+    cells_.DropIndexed(segment, OffsetInSegment(location * kLocationUnitBytes));
+  }
   --indexed_[segment];
   --indexed_blocks_;
+  if (audit_ != nullptr) audit_->Refer(location, 1, -1);
   OnLess(segment);
 }
 
 void SegmentTable::AddHeld(uint64_t location, uint32_t blocks) {
-  segments_[SegmentOf(location)].held_blocks += blocks;
+  const uint32_t segment = SegmentOf(location);
+  segments_[segment].held_blocks += blocks;
+  if (audit_ != nullptr) audit_->Refer(location, blocks, 1);
+  if (segments_[segment].has_cells) cells_.SetHeld(segment, segments_[segment].held_blocks);
 }
 
 void SegmentTable::DropHeld(uint64_t location, uint32_t blocks) {
   const uint32_t segment = SegmentOf(location);
   SP_CHECK(blocks > 0 && segments_[segment].held_blocks >= blocks);
   segments_[segment].held_blocks -= blocks;
+  if (audit_ != nullptr) audit_->Refer(location, blocks, -1);
+  if (segments_[segment].has_cells) cells_.SetHeld(segment, segments_[segment].held_blocks);
   OnLess(segment);
 }
 
@@ -249,18 +340,21 @@ void SegmentTable::OnLess(uint32_t segment) {
   if (!restored_ || s.state != State::kClosed || LiveBlocks(segment) > 0) return;
   s.emptied_in = checkpoints_begun_;
   emptied_.push_back(segment);
+  RetireCells(segment);
 }
 
 void SegmentTable::DropReader(uint64_t location) {
   Segment& s = segments_[SegmentOf(location)];
   SP_CHECK(s.readers > 0);
   --s.readers;
+  if (audit_ != nullptr) audit_->Read(location, -1);
   ++changes_;
 }
 
 // Until this root is durable the one before it may count: so the log takes only what both announce.
 std::vector<uint32_t> SegmentTable::BeginCheckpoint(uint32_t count) {
   ++checkpoints_begun_;
+  if (audit_ != nullptr) audit_->BeginCheckpoint();
   while (announced_.size() > count) {
     const uint32_t segment = TakeAnnounced(announced_.size() - 1);
     if (segments_[segment].state == State::kFree) unannounced_.push_front(segment);
@@ -278,6 +372,27 @@ std::vector<uint32_t> SegmentTable::BeginCheckpoint(uint32_t count) {
 void SegmentTable::CheckpointDurable() {
   checkpoint_durable_ = checkpoints_begun_;
   announced_durable_ = announced_.size();
+  cells_.CheckpointDurable();
+  if (audit_ != nullptr) audit_->CheckpointDurable();
+}
+
+bool SegmentTable::MayReleaseCells() const {
+  return cells_.MayRelease([this](uint32_t segment) { return segments_[segment].readers > 0; });
+}
+
+CellTable::Emptied SegmentTable::ReleaseCells() {
+  CellTable::Emptied released =
+      cells_.Release([this](uint32_t segment) { return segments_[segment].readers > 0; });
+  if (segments_[released.segment].sequence != released.sequence ||
+      cells_[released.segment].is_retired) {
+    released.cells = 0;
+  }
+  AuditCells(released.segment, released.cells);
+  return released;
+}
+
+void SegmentTable::FreeCells(const CellTable::Emptied& released) {
+  cells_.Free(released.segment, released.cells);
 }
 
 std::deque<uint32_t>::const_iterator SegmentTable::FindReleasable() const {
@@ -296,7 +411,9 @@ uint32_t SegmentTable::Release() {
   emptied_.erase(it);
   Segment& s = segments_[segment];
   SP_CHECK(s.state == State::kClosed && LiveBlocks(segment) == 0);
+  if (audit_ != nullptr) audit_->CheckUnused(OffsetOf(segment), segment_bytes_);
   s.state = State::kReleased;
+  RemoveCells(segment);
   if (s.stream == StreamId::kIndex) std::erase(of_index_, segment);
   return segment;
 }

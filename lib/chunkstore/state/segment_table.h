@@ -6,17 +6,22 @@
 // a pending entry, the backlog, a table, a move). A segment leaves kClosed only by Release, which
 // demands that it became empty before a checkpoint began whose root is durable in both
 // superblocks, and that no read refers to it. The log takes only segments that this root announced.
+// A segment of cells counts as one of the log, and has no live map, whose bits could be those of a
+// cell's next use.
 #pragma once
 
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <optional>
 #include <span>
 #include <vector>
 
 #include "lib/chunkstore/format/format.h"
 #include "lib/chunkstore/format/superblock.h"
+#include "lib/chunkstore/state/cell_table.h"
 #include "lib/chunkstore/state/live_maps.h"
+#include "lib/chunkstore/state/place_audit.h"
 
 namespace storpool::chunkstore {
 
@@ -34,6 +39,7 @@ class SegmentTable {
     State state = State::kFree;
     StreamId stream = StreamId::kLog;
     bool announced = false;
+    bool has_cells = false;
   };
 
   explicit SegmentTable(const Superblock& superblock);
@@ -47,6 +53,12 @@ class SegmentTable {
     return kAreaBytes + uint64_t{segment} * segment_bytes_;
   }
   uint64_t LocationOf(uint32_t segment) const { return OffsetOf(segment) / kLocationUnitBytes; }
+  uint32_t OffsetInSegment(uint64_t offset_bytes) const {
+    return static_cast<uint32_t>((offset_bytes - kAreaBytes) % segment_bytes_);
+  }
+  const CellTable& cells() const { return cells_; }
+  // Taken from closed segments.
+  uint64_t cells_reused() const { return cells_reused_; }
   uint64_t last_sequence() const { return last_sequence_; }
   uint32_t LiveBlocks(uint32_t segment) const {
     return indexed_[segment] + segments_[segment].held_blocks;
@@ -58,11 +70,18 @@ class SegmentTable {
   bool contradicted() const { return contradicted_; }
   uint64_t memory_bytes() const;
 
+  // For tests, before anything is restored. The caller adds the blocks that the checkpoint indexes.
+  PlaceAudit& StartAudit() { return *(audit_ = std::make_unique<PlaceAudit>()); }
+
   // Opening, first of all, until it is true: then there is a row for each segment.
   [[nodiscard]] bool MakeSomeRows();
   // Opening: what the disk says; then which segments are free; at last, that this was all.
   void Restore(uint32_t segment, StreamId stream, uint64_t sequence);
   void RestoreIndexed(uint32_t segment, uint32_t blocks);
+  // After its indexed blocks, by the contents. False: the row does not fit the disk.
+  [[nodiscard]] bool RestoreCells(CellRow row);
+  // A record since then has blocks in the cell.
+  void RestoreUseOf(const CellPlace& cell);
   // Sets all counts of indexed blocks to zero, and returns what they were.
   std::vector<uint32_t> ClearIndexed();
   void RestoreAsFree(uint32_t segment);
@@ -83,6 +102,13 @@ class SegmentTable {
   // No more batches go to it.
   void Close(uint32_t segment);
 
+  // A free cell, in which `blocks` are then held. See CellTable::Take.
+  std::optional<CellPlace> TakeCell(uint32_t blocks, bool wants_two, bool may_open_segment);
+  // The newest segment of cells stays open until all were taken once, or until this call.
+  void CloseCells();
+  // A victim must not be filled again.
+  void RetireCells(uint32_t segment);
+
   void AddIndexed(uint64_t location);
   void DropIndexed(uint64_t location);
   // Whether the index refers to the block that was written there while its segment had `sequence`.
@@ -96,13 +122,22 @@ class SegmentTable {
   void DropHeld(uint64_t location, uint32_t blocks);
   // A location that comes from the disk: does it lie within a segment?
   bool IsInside(uint64_t location, uint32_t blocks) const;
+  bool IsOfCell(uint64_t location) const;  // of a cell's first block
   uint32_t SegmentOf(uint64_t location) const;
-  void AddReader(uint64_t location) { ++segments_[SegmentOf(location)].readers; }
+  void AddReader(uint64_t location) {
+    ++segments_[SegmentOf(location)].readers;
+    if (audit_ != nullptr) audit_->Read(location, 1);
+  }
   void DropReader(uint64_t location);
 
   // A checkpoint begins: what is empty now may be freed when its root is durable. Returns where the
   // log may go on by that root, at most `count` segments; it takes no others from now on.
   std::vector<uint32_t> BeginCheckpoint(uint32_t count);
+  // In the same turn; then as CellTable::FindEmptied.
+  CellTable::Snapshot SnapshotCells() { return cells_.BeginCheckpoint(); }
+  void FindEmptiedCells(uint32_t segment, const CellTable::Row& then) {
+    cells_.FindEmptied(segment, segments_[segment].sequence, then);
+  }
   // Its root is durable in both superblocks.
   void CheckpointDurable();
   // Half of what was announced is used up, and a checkpoint could announce more.
@@ -111,10 +146,15 @@ class SegmentTable {
   }
   bool HasAnnounced() const { return FindAnnounced() < announced_durable_; }
 
-  bool MayRelease() const { return FindReleasable() != emptied_.end(); }
-  // If MayRelease: one that may be used again, for Free.
+  bool MayRelease() const { return MayReleaseSegment() || MayReleaseCells(); }
+  bool MayReleaseSegment() const { return FindReleasable() != emptied_.end(); }
+  // If so: one that may be used again, for Free.
   uint32_t Release();
   void Free(uint32_t released);
+  // The same for cells. The mask is empty if their segment has no use for them any more.
+  bool MayReleaseCells() const;
+  CellTable::Emptied ReleaseCells();
+  void FreeCells(const CellTable::Emptied& released);
   // Empty segments that are not free yet.
   uint32_t emptied_count() const { return static_cast<uint32_t>(emptied_.size()); }
 
@@ -133,6 +173,8 @@ class SegmentTable {
  private:
   uint32_t Open(uint32_t segment, StreamId stream);
   void OnLess(uint32_t segment);
+  void AuditCells(uint32_t segment, CellTable::Mask cells);
+  void RemoveCells(uint32_t segment);
   uint32_t SlotOf(uint32_t segment, uint64_t location) const;
   void Announce(uint32_t segment);
   size_t FindAnnounced() const;
@@ -142,6 +184,10 @@ class SegmentTable {
   std::vector<Segment> segments_;
   std::vector<uint32_t> indexed_;  // apart, since a checkpoint copies it in one turn
   LiveMaps live_maps_;
+  CellTable cells_;
+  uint32_t open_cells_ = kNoSegment;
+  uint64_t cells_reused_ = 0;
+  std::unique_ptr<PlaceAudit> audit_;
   uint32_t segment_bytes_;
   uint32_t free_count_;
   std::vector<uint32_t> announced_;   // and not taken since; free, or about to be

@@ -144,7 +144,7 @@ void StoreState::ApplyEntry(const Record& record, uint64_t location, uint64_t me
     if (record.kind == RecordKind::kPendingAt) location = e.location;
     return ApplyPending(record, location, memory_location, replay);
   }
-  if (!replay) unsealed_blocks_ -= record.payload_blocks;
+  if (!replay) unsealed_blocks_ -= record.data_blocks();
   if (kind == EntryKind::kEmpty || e.block_count == 0) return;
   const StoreLines::Target target =
       lines_.TargetOf(KeyOf(e), LayerId(e.layer), {e.first_block, e.block_count});
@@ -154,9 +154,17 @@ void StoreState::ApplyEntry(const Record& record, uint64_t location, uint64_t me
   if (kind == EntryKind::kHole) {
     index_.PutHole(chunk, target.layer, range, Version::FromRaw(e.version));
   } else {
-    index_.PutData(chunk, target.layer, range, Version::FromRaw(e.version), location,
-                   record.checksums);
+    PutData(chunk, target.layer, range, Version::FromRaw(e.version), record.PlaceAt(location),
+            record.checksums);
   }
+}
+
+void StoreState::PutData(Chunk& chunk, LayerId layer, BlockRange range, Version version,
+                         const PayloadPlace& payload, std::span<const uint32_t> crcs) {
+  payload.ForEachPart(range.count, [&](uint32_t first, uint32_t count, uint64_t location) {
+    index_.PutData(chunk, layer, {range.first + first, count}, version, location,
+                   crcs.subspan(first));
+  });
 }
 
 void StoreState::ApplyPending(const Record& record, uint64_t location, uint64_t memory_location,
@@ -167,12 +175,13 @@ void StoreState::ApplyPending(const Record& record, uint64_t location, uint64_t 
   auto it = chain.pending.LowerBound(version);
   const bool there = it != chain.pending.end() && it->entry.version == version;
   if (!replay) {
-    if (!there || it->location != memory_location) return;  // voided, or received again since
-    unsealed_blocks_ -= record.payload_blocks;
-    it->location = location;
+    // It may have been voided, or received again.
+    if (!there || it->payload.location != memory_location) return;
+    unsealed_blocks_ -= record.data_blocks();
+    it->payload = record.PlaceAt(location);
   } else {
     if (there) ErasePending(chain, it, it + 1);
-    PendingEntry pending{FromRecord(e), location};
+    PendingEntry pending{FromRecord(e), record.PlaceAt(location)};
     if (HasPayload(pending.entry)) {
       pending.entry.checksums = Checksums(record.checksums.size(), pool_);
       for (uint32_t i = 0; i < record.checksums.size(); ++i) {
@@ -184,7 +193,9 @@ void StoreState::ApplyPending(const Record& record, uint64_t location, uint64_t 
     it = chain.pending.Insert(std::move(pending));
   }
   if (HasPayload(it->entry)) {
-    segments_.AddHeld(location, e.block_count);
+    it->payload.ForEachPart(e.block_count, [this](uint32_t, uint32_t count, uint64_t at) {
+      segments_.AddHeld(at, count);
+    });
     pending_blocks_ += e.block_count;
   }
   if (version <= chain.record.committed) CommitReady(chain);
@@ -200,16 +211,17 @@ void StoreState::AddUnsealed(ChainId id, Entry entry, uint64_t memory_location) 
   if (entry.place.blocks.count > 0) ++index_.chunks().Ensure(KeyOf(entry.place), id).pending;
   if (entry.kind == EntryKind::kHole) ++pending_holes_;
   entry.payload = Buffer();
-  chain.pending.Insert({std::move(entry), memory_location});
+  chain.pending.Insert({std::move(entry), {memory_location}});
 }
 
 void StoreState::Release(const PendingEntry& p) {
   const uint32_t blocks = p.entry.place.blocks.count;
   if (HasPayload(p.entry)) {
-    if (IsMemory(p.location)) {
+    if (!p.is_sealed()) {
       unsealed_blocks_ -= blocks;
     } else {
-      segments_.DropHeld(p.location, blocks);
+      p.payload.ForEachPart(
+          blocks, [this](uint32_t, uint32_t count, uint64_t at) { segments_.DropHeld(at, count); });
       pending_blocks_ -= blocks;
     }
   }
@@ -232,7 +244,7 @@ void StoreState::DropPending(ChainState& chain, Version above, Epoch below, bool
   auto it = chain.pending.LowerBound(above);
   if (it != chain.pending.end() && it->entry.version == above) ++it;
   while (it != chain.pending.end() && it->entry.version < end) {
-    if (only_sealed && IsMemory(it->location)) {
+    if (only_sealed && !it->is_sealed()) {
       ++it;
       continue;
     }
@@ -253,7 +265,7 @@ void StoreState::CommitReady(ChainState& chain) {
   auto it = chain.pending.begin();
   bool all = true;
   while (it != chain.pending.end() && it->entry.version <= chain.record.committed) {
-    if (IsMemory(it->location)) {
+    if (!it->is_sealed()) {
       all = false;
       break;
     }
@@ -289,7 +301,7 @@ void StoreState::CommitOne(ChainState& chain, const PendingEntry& pending) {
   const EntryRecord e = ToRecord(chain.record.chain, entry);
   seeded_.resize(e.block_count);
   for (uint32_t i = 0; i < e.block_count; ++i) seeded_[i] = entry.checksums[i] ^ Seed(e, i);
-  index_.PutData(chunk, target.layer, range, entry.version, pending.location, seeded_);
+  PutData(chunk, target.layer, range, entry.version, pending.payload, seeded_);
 }
 
 void StoreState::ApplySession(const Record& record) {
@@ -337,7 +349,7 @@ void StoreState::DropLineage(LineageId lineage) {
   for (auto& [id, chain] : chains_) {
     for (PendingEntry& p : chain.pending) {
       if (p.entry.place.lineage != lineage) continue;
-      if (IsMemory(p.location)) {  // It stands behind the drop, so its chunk begins anew.
+      if (!p.is_sealed()) {  // It stands behind the drop, so its chunk begins anew.
         if (p.entry.place.blocks.count > 0) index_.chunks().Ensure(KeyOf(p.entry.place), id);
         continue;
       }

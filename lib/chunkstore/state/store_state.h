@@ -96,6 +96,8 @@ class StoreState {
   void ErasePending(ChainState& chain, PendingSet::Iterator first, PendingSet::Iterator last);
   void CommitReady(ChainState& chain);
   void CommitOne(ChainState& chain, const PendingEntry& pending);
+  void PutData(Chunk& chunk, LayerId layer, BlockRange range, Version version,
+               const PayloadPlace& payload, std::span<const uint32_t> crcs);
   void DiscardChain(ChainId chain);
   void DropLineage(LineageId lineage);
   // split.cc

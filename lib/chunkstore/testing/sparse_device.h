@@ -37,8 +37,10 @@ class SparseMedium {
     Erase(at, at + slice.size_bytes);
     const std::span<const uint8_t> bytes(slice.data, slice.size_bytes);
     BatchHeader batch;
+    const bool is_descriptor =
+        LooksLikeBatch(bytes, &batch) || LooksLikeBatch(bytes, &batch, BatchHeader::kCellMagic);
     if (std::ranges::all_of(bytes.first(8), [](uint8_t byte) { return byte == 0; }) ||
-        (!keeps_descriptors_ && LooksLikeBatch(bytes, &batch) &&
+        (!keeps_descriptors_ && is_descriptor &&
          batch.stream != static_cast<uint8_t>(StreamId::kIndex))) {
       return;
     }

@@ -163,6 +163,7 @@ class StoreLife : public StoreEvents {
         top(),  reactor_, pool_,   log_,    checkpoint_log_bytes_, kBudgetBytesDefault,  nullptr,
         limits, false,    repair_, nullptr, flash_.get(),          /*checks_moves=*/true};
     options.fragments = fragments_;
+    options.checks_places = checks_places_;
     ChunkStore::Open(options, cluster, [this](absl::StatusOr<std::unique_ptr<ChunkStore>> s) {
       if (dying_) return;
       open_status_ = s.status();
@@ -179,6 +180,7 @@ class StoreLife : public StoreEvents {
   }
   // For Open.
   void set_repair(Repair repair) { repair_ = repair; }
+  void CheckPlaces() { checks_places_ = true; }
   FragmentLimits& fragments() { return fragments_; }
   CrashDevice& UseJournal(env::MemoryDisk* flash, bool ignore_durable = false) {
     flash_ = std::make_unique<CrashDevice>(reactor_, flash, ignore_durable);
@@ -230,6 +232,7 @@ class StoreLife : public StoreEvents {
   FragmentLimits fragments_ = {.seek_min = Duration()};  // seeks take no time here
   uint64_t durable_ = 0;
   uint64_t rooms_ = 0;
+  bool checks_places_ = false;
   bool dying_ = false;
 };
 

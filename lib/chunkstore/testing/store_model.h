@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <memory>
 #include <set>
@@ -42,9 +43,13 @@ class StoreModel {
   static constexpr ChainId kChain = ChainId::FromRaw(0x10003);
   static constexpr uint32_t kBlocks = 300;  // those of a chunk that are written
 
+  static constexpr BlockRange kLarge[] = {{0, 256}, {0, 128}, {128, 128}, {0, 131}, {120, 150}};
+
   explicit StoreModel(uint64_t seed) : random_(seed) {}
 
   const Content& now() const { return now_; }
+  // Most writes then cover a range or two.
+  void set_large(bool large) { large_ = large; }
   void set_chunks(uint32_t chunks) { chunks_ = chunks; }
 
   // One random operation on the store and on the model.
@@ -63,7 +68,8 @@ class StoreModel {
     ChunkKey key{LineageId(1 + random_.Below(2)), ChunkIndex(random_.Below(chunks_))};
     const LayerId layer(1 + static_cast<uint32_t>(random_.Below(2)));
     const auto count = static_cast<uint32_t>(1 + random_.Below(random_.OneIn(1, 8) ? 20 : 3));
-    const BlockRange range{static_cast<uint32_t>(random_.Below(kBlocks - count)), count};
+    BlockRange range{static_cast<uint32_t>(random_.Below(kBlocks - count)), count};
+    if (large_ && random_.OneIn(3, 4)) range = kLarge[random_.Below(std::size(kLarge))];
     const bool hole = kind == EntryKind::kHole;
     if (!hole && !life.store().Reserve(uint64_t{count} * kBlockBytes)) {
       ++denied_;
@@ -232,6 +238,7 @@ class StoreModel {
   Content now_;     // with what was committed
   Content logged_;  // what the log says without any W: all entries are pending still
   std::map<uint64_t, Content> history_ = {{0, {}}};
+  bool large_ = false;
   uint32_t chunks_ = 2;
   uint32_t sequence_ = 0;
   uint64_t denied_ = 0;
