@@ -2,6 +2,7 @@
 // It needs no store, so it shows a disk that does not open, too.
 //
 // Always holds: it ends at the first place where no valid batch of the segment's present use is.
+// Cells count as batches, in the order of their places; an invalid one hides no other.
 #pragma once
 
 #include <cstdint>
