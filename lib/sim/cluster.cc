@@ -70,6 +70,7 @@ Cluster::Cluster(ClusterOptions options)
   site_.clients_have_own_hosts = options_.clients_have_own_hosts;
   site_.pods = options_.pods;
   site_.dashboards = options_.dashboards;
+  site_.cells = options_.cells;
   if (options_.scrubs) site_.scrub_every = Duration::Seconds(10);
   if (options_.cleaning) site_.used_segments_max = 14;
   if (options_.defragments_eagerly) site_.fragments = kAnyTwoFragments;

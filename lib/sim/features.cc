@@ -41,6 +41,8 @@ constexpr auto kFeatureRows = [] {
       {kHardDisks, "hard-disks", 35, "disks are rotational; KiB defragmented"},
       {kDefragmentation, "defragmentation", 50, "any two fragments are copied at rest; KiB copied",
        {}, kNewest},
+      {kCells, "cells", 40, "large writes go to cells, and reuse is checked; cells used again", {},
+       kNewest},
       {kScrubs, "scrubs", 25, "disks are scrubbed all the time; steps"},
       {kJournals, "journals", 45, "most disks have flash journals; writes to them", {}, kNewest},
       {kEncryption, "encryption", 55, "most disks are encrypted; disks unlocked", {}, kNewest},

@@ -36,6 +36,7 @@ enum class Feature : uint8_t {
   kCleaning,
   kHardDisks,
   kDefragmentation,
+  kCells,
   kScrubs,
   kJournals,
   kEncryption,

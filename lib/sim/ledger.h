@@ -49,6 +49,8 @@ class Ledger {
     cleaned_bytes_ += cleaned_bytes;
     defragmented_bytes_ += defragmented_bytes;
   }
+  void ReusedCells(uint64_t cells) { cells_reused_ += cells; }
+  uint64_t cells_reused() const { return cells_reused_; }
   struct AtRest {
     uint64_t copied_bytes = 0, written_bytes = 0;
   };
@@ -165,6 +167,7 @@ class Ledger {
   std::map<DiskId, AtRest> at_rest_;  // in all lives
   uint64_t cleaned_bytes_ = 0;
   uint64_t defragmented_bytes_ = 0;
+  uint64_t cells_reused_ = 0;
   absl::Status verdict_;
 };
 

@@ -194,7 +194,7 @@ node::NodeOptions SimNode::OptionsOf(Thread& thread, const std::vector<DiskHere*
   }
   if (!host_.ends_with(kCloneSuffix)) {
     options.open_store = OpenTapped(site_.ledger, site_.seams.wrap_store, site_.index_limits,
-                                    site_.used_segments_max, site_.fragments);
+                                    site_.used_segments_max, site_.fragments, site_.cells);
     if (site_.disks_fill_up) options.open_store = OpenSometimesFull(site_, options.open_store);
   }
   options.clock_may_stand_still = site_.guests;

@@ -45,6 +45,7 @@ ClusterOptions OptionsOf(const RunOptions& options, SharedVolume& shared) {
   cluster.cleaning = on.Has(kCleaning);
   cluster.hard_disks = on.Has(kHardDisks);
   cluster.defragments_eagerly = on.Has(kDefragmentation);
+  cluster.cells = cluster.load.large_writes = on.Has(kCells);
   cluster.encrypted = on.Has(kEncryption);
   cluster.disks_grow = on.Has(kGrownDisks);
   cluster.keyrings = on.HasAny({kRotation, kRestrictedHosts});

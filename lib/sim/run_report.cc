@@ -40,6 +40,7 @@ void OneRun::CountWork(RunCounts& counts) {
   work[kHardDisks] = cluster_.site().ledger.defragmented_bytes() >> 10;
   for (const auto& [disk, at_rest] : cluster_.site().ledger.defragmented_at_rest())
     work[kDefragmentation] += at_rest.copied_bytes >> 10;
+  work[kCells] = cluster_.site().ledger.cells_reused();
   work[kScrubs] = cluster_.site().ledger.scrub_steps();
   work[kSnapshots] = counts.snapshots.checked;
   work[kGroups] = work[kGroupsAcrossClients] = counts.snapshots.made;

@@ -28,6 +28,17 @@ std::vector<std::pair<ChainId, Version>> PendingIn(std::span<const uint8_t> desc
   return pending;
 }
 
+std::vector<uint64_t> CellsOf(std::span<const uint8_t> descriptor,
+                              const chunkstore::BatchHeader& header) {
+  std::vector<uint64_t> cells;
+  if (header.cells == 0 || header.descriptor_bytes > descriptor.size()) return cells;
+  chunkstore::RecordReader reader(descriptor, header);
+  for (chunkstore::Record record; reader.Next(&record);) {
+    for (const chunkstore::CellPlace& cell : record.cells) cells.push_back(cell.location);
+  }
+  return cells;
+}
+
 }  // namespace
 
 struct SimDevice::Wrapped final : env::DeviceIo {
@@ -127,7 +138,7 @@ void SimDevice::FailDueReads() {
 // Remembers where the payload of a batch of the log lies.
 void SimDevice::Note(const env::DeviceIo& io) {
   uint64_t at = io.offset_bytes;
-  if (IsJournal(id_)) {  // Its slots are soon reused.
+  if (IsJournal(id_) || site_.cells) {  // Slots and cells are soon reused.
     uint64_t end = at;
     for (const env::IoSlice& slice : io.slices) end += slice.size_bytes;
     std::erase_if(site_.disks[id_].written, [&](const BatchWritten& batch) {
@@ -144,7 +155,12 @@ void SimDevice::Note(const env::DeviceIo& io) {
           chunkstore::RoundUp(header.descriptor_bytes, disk_->info().sector_bytes);
       written.push_back({header.number, header.mark, at + descriptor, header.payload_blocks,
                          PendingIn(bytes, header)});
-      if (written.size() > kBatchesKept) written.pop_front();
+      const BatchWritten batch = written.back();
+      for (const uint64_t location : CellsOf(bytes, header)) {
+        written.push_back({batch.number, batch.mark, location * chunkstore::kLocationUnitBytes,
+                           chunkstore::kCellBlocks, batch.pending});
+      }
+      while (written.size() > kBatchesKept) written.pop_front();
       return;
     }
     at += slice.size_bytes;

@@ -163,6 +163,7 @@ struct Site {
   PortalLan lan{network};
   std::optional<chunkstore::IndexLimits> index_limits = std::nullopt;  // none: by the budget
   uint32_t used_segments_max = 0;                                      // as in ChunkStore::Options
+  bool cells = false;
   chunkstore::FragmentLimits fragments = {.seek_min = Duration()};     // seeks take no time here
   Duration scrub_every = {};
   size_t client_reactors = 1;  // of clients that start from now on

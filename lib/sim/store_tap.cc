@@ -108,26 +108,30 @@ void LedgerStore::OnDurable(uint64_t position) {
   const chunkstore::StoreUsage before = std::exchange(counted_, usage());
   ledger_.Moved(counted_.cleaned_bytes - before.cleaned_bytes,
                 counted_.defragmented_bytes - before.defragmented_bytes);
+  ledger_.ReusedCells(counted_.cells_reused - before.cells_reused);
   events_->OnDurable(position);
 }
 
 node::OpenStore OpenTapped(Ledger& ledger, WrapStore wrap,
                            std::optional<chunkstore::IndexLimits> limits,
-                           uint32_t used_segments_max, chunkstore::FragmentLimits fragments) {
+                           uint32_t used_segments_max, chunkstore::FragmentLimits fragments,
+                           bool cells) {
   return
-      [&ledger, limits, used_segments_max, fragments, wrap = std::move(wrap)](
+      [&ledger, limits, used_segments_max, fragments, cells, wrap = std::move(wrap)](
           chunkstore::ChunkStore::Options options, const chunkstore::ClusterUuid& cluster,
           absl::AnyInvocable<void(absl::StatusOr<std::unique_ptr<chunkstore::ChunkStore>>)> done) {
         options.limits = limits;
         options.checks_moves = true;
         options.used_segments_max = used_segments_max;
         options.fragments = fragments;
+        options.checks_places = cells;
+        if (cells) options.checkpoint_log_bytes = 4u << 20;  // Only a checkpoint frees cells.
         chunkstore::ChunkStore::Open(
             options, cluster,
-            [&ledger, wrap, done = std::move(done)](
+            [&ledger, wrap, cells, done = std::move(done)](
                 absl::StatusOr<std::unique_ptr<chunkstore::ChunkStore>> store) mutable {
               if (!store.ok()) return done(store.status());
-              auto tapped = std::make_unique<LedgerStore>(*std::move(store), ledger);
+              auto tapped = std::make_unique<LedgerStore>(*std::move(store), ledger, cells);
               if (!wrap) return done(std::move(tapped));
               done(wrap(std::move(tapped)));
             });

@@ -121,6 +121,7 @@ class StoreTap : public chunkstore::ChunkStore {
     return inner_->Uncertain(count_max);
   }
   void UpgradeFormat() override { inner_->UpgradeFormat(); }
+  void AllowCells() override { inner_->AllowCells(); }
   void Fail(const absl::Status& why) override { inner_->Fail(why); }
   void Close(absl::AnyInvocable<void(absl::Status)> done) override {
     inner_->Close(std::move(done));
@@ -138,8 +139,8 @@ class LedgerStore final : public StoreTap,
                           private chunkstore::StoreEvents,
                           private chunkstore::DefragmentOp {
  public:
-  LedgerStore(std::unique_ptr<chunkstore::ChunkStore> inner, Ledger& ledger)
-      : StoreTap(std::move(inner)), ledger_(ledger), disk_(identity().disk) {}
+  LedgerStore(std::unique_ptr<chunkstore::ChunkStore> inner, Ledger& ledger, bool cells)
+      : StoreTap(std::move(inner)), ledger_(ledger), disk_(identity().disk), cells_(cells) {}
 
   void SetEvents(chunkstore::StoreEvents* events) override;
   std::map<ChainId, ChainRecord> TakeChains() override;
@@ -154,6 +155,8 @@ class LedgerStore final : public StoreTap,
   void SetCommitted(ChainId chain, Version committed) override;
   void Inspect(chunkstore::InspectOp* op) override;
   void Defragment(chunkstore::DefragmentOp* op) override;
+  // No node asks for cells yet.
+  void UpgradeFormat() override { cells_ ? AllowCells() : StoreTap::UpgradeFormat(); }
 
  private:
   void OnDone() override;
@@ -165,6 +168,7 @@ class LedgerStore final : public StoreTap,
 
   Ledger& ledger_;
   const DiskId disk_;
+  const bool cells_;
   chunkstore::StoreEvents* events_ = nullptr;
   chunkstore::DefragmentOp* defragmenting_ = nullptr;
   chunkstore::StoreUsage counted_;  // as the ledger was last told
@@ -177,6 +181,7 @@ using WrapStore =
 // Opens stores under the ledger's eyes, with `wrap`, if any, on top.
 node::OpenStore OpenTapped(Ledger& ledger, WrapStore wrap,
                            std::optional<chunkstore::IndexLimits> limits,
-                           uint32_t used_segments_max, chunkstore::FragmentLimits fragments);
+                           uint32_t used_segments_max, chunkstore::FragmentLimits fragments,
+                           bool cells);
 
 }  // namespace storpool::sim

@@ -159,7 +159,17 @@ void Workload::Choose(Op& op) {
           : dice < 90 || !options_.trims ? block::BlockOp::kWrite
           : dice < 96                    ? block::BlockOp::kTrim
                                          : block::BlockOp::kWriteZeroes;
-  const Range range = ChooseRange(random_.OneIn(2, 3));
+  Range range = ChooseRange(random_.OneIn(2, 3));
+  if (options_.large_writes && random_.OneIn(1, 40)) {
+    // Mostly the first half, so that the second outlives its neighbours on the disk.
+    constexpr uint64_t kHalf = kRequestBytesMax / 2;
+    constexpr Range kRare[] = {{0, 2 * kHalf},
+                               {kHalf, kHalf},
+                               {0, kHalf + kBlockBytes},
+                               {kHalf - kSectorBytes, kHalf + kSectorBytes}};
+    range = random_.OneIn(2, 3) ? Range{0, kHalf} : kRare[random_.Below(std::size(kRare))];
+    range.offset_bytes += 2 * uint64_t{kChunkBytes};
+  }
   op.offset_bytes = range.offset_bytes;
   op.size_bytes = range.size_bytes;
 }

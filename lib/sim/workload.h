@@ -31,6 +31,7 @@ struct WorkloadOptions {
   Duration pause_max = Duration::Millis(60);  // of each of them, between two requests
   int pause_factor = 1;
   bool direct_reads = false;  // most reads ask for it
+  bool large_writes = false;  // some cover half a MiB or more
 };
 
 struct WorkloadCounts {
