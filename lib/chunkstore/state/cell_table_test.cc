@@ -18,7 +18,8 @@ class CellTableTest : public testing::Test {
     cell_ = cells_[1];
   }
   uint64_t Write(bool wants_two = false) {
-    const uint64_t cell = table_.TakeCell(kCellBlocks, wants_two, true).value().location;
+    const uint64_t cell =
+        table_.TakeCell(kCellBlocks, wants_two, true).value_or(CellPlace()).location;
     for (uint64_t i = 0; i < kCellBlocks; ++i) table_.AddIndexed(cell + i * kUnitsPerBlock);
     table_.DropHeld(cell, kCellBlocks);
     return cell;
