@@ -293,6 +293,24 @@ TEST_F(CellTest, AFullDiskTakesOverwritesAndTrimsOfAllSizes) {
   ExpectAllRight();
 }
 
+// Cells alone could not hold what may then be stored.
+TEST_F(CellTest, ADiskCanBeFilledWithRangesThatLackAnEighth) {
+  AllowCells();
+  uint32_t ranges = 0;
+  for (; store().usage().free_bytes >= kCellBytes && !HasFailure(); ++ranges) {
+    Write({ranges * kCellBlocks, kCellBlocks});
+    Write({ranges * kCellBlocks + 50, kCellBlocks - kCellBlocksMin}, EntryKind::kHole);
+    life_->Idle();
+  }
+  EXPECT_GT(uint64_t{ranges} * kCellBlocks * kBlockBytes, store().usage().usable_bytes / 10 * 11);
+  for (int i = 0; i < 100 && !HasFailure(); ++i) {
+    const auto first = static_cast<uint32_t>(random_.Below(ranges)) * kCellBlocks;
+    Write({first, kCellBlocks});
+    Write({first + 50, kCellBlocks - kCellBlocksMin}, EntryKind::kHole);
+  }
+  ExpectAllRight();
+}
+
 TEST_F(CellTest, AScrubFindsNothingWhileCellsAreUsedAgain) {
   AllowCells();
   WriteRandomly(40, 6);
@@ -301,15 +319,15 @@ TEST_F(CellTest, AScrubFindsNothingWhileCellsAreUsedAgain) {
   EXPECT_EQ(store().usage().damage_met, 0u);
 }
 
-TEST_F(CellTest, AScrubFindsDamageToABlockAndToADescriptor) {
+TEST_F(CellTest, AScrubFindsDamageToABlockAndToADescriptorAndNoMore) {
   AllowCells();
   for (uint32_t mib = 0; mib < 2; ++mib) Write({mib * kMib, kMib});
   life_->Idle();
   const std::vector<uint64_t> cells = FindCells();
   disk_.FlipBit(cells[1] + kCellDescriptorBytes + uint64_t{5} * kBlockBytes, 0);
-  disk_.FlipBit(cells[3] + 200, 0);
+  disk_.FlipBit(cells[2] + 200, 0);
   std::map<uint32_t, bool> flaws = {{kCellBlocks + 5, false}};
-  for (uint32_t i = 0; i < kCellBlocks; ++i) flaws[3 * kCellBlocks + i] = true;
+  for (uint32_t i = 0; i < kCellBlocks; ++i) flaws[2 * kCellBlocks + i] = true;
   EXPECT_EQ(Scrub(), flaws);
 }
 
@@ -351,8 +369,15 @@ TEST_F(CellRotationalTest, OnlyADiskThatDoesNotSeekGetsCells) {
   EXPECT_TRUE(FindCells().empty());
   life_ = nullptr;
   life_ = std::make_unique<StoreLife>(&disk_, pool_);
-  life_->fragments().seek_min = Duration::Millis(1);  // longer than its writes take
-  ASSERT_TRUE(life_->Open().ok());
+  life_->fragments().seek_min = Duration::Millis(1);
+  int slow_writes = 6;  // as beside other load
+  disk_.set_latency([&](const env::DeviceIo& io) {
+    return io.op == Op::kWrite && slow_writes-- > 0 ? Duration::Millis(10) : Duration();
+  });
+  life_->Open().IgnoreError();  // It ends only when time passes.
+  life_->Idle();
+  disk_.set_latency(nullptr);
+  ASSERT_TRUE(life_->open());
   Write({0, kMib});
   EXPECT_EQ(FindCells().size(), 2u);
 }

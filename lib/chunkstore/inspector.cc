@@ -193,8 +193,11 @@ Task Inspector::VerifySome(InspectOp* op, uint64_t* read_bytes) {
 bool Inspector::OnWalkEnded() {
   Visit& visit = *visit_;
   const bool is_open = core_.segments[visit.segment].state == SegmentTable::State::kOpen;
-  if (visit.walk->has_seen_all_cells()) return true;
-  if (visit.blocks_found >= core_.segments.indexed()[visit.segment]) return true;
+  if (core_.segments[visit.segment].has_cells
+          ? !visit.walk->has_hiding_cells()
+          : visit.blocks_found >= core_.segments.indexed()[visit.segment]) {
+    return true;
+  }
   if (core_.index.chunks().has_dropped()) return false;
   if (visit.is_second_walk) {
     visit.is_searching = true;
@@ -232,9 +235,17 @@ Task Inspector::Search(InspectOp* op, bool* is_done) {
   SP_RETURN_CO(co_await NextBatch(&goes_on));
   if (goes_on) {
     visit_->is_searching = false;
-    co_return co_await InspectBatches(op, is_done);
+    co_return absl::OkStatus();
   }
+  uint64_t looked_until = 0;
   for (const LivePiece& piece : hidden.pieces) {
+    SegmentWalk& walk = *visit_->walk;
+    if (core_.segments[visit_->segment].has_cells &&
+        (piece.at >= looked_until || piece.at + kCellBytes < looked_until)) {
+      SP_RETURN_CO(co_await walk.LookAgainAt(piece.at));
+      looked_until = walk.at();
+    }
+    if (!walk.MayHide(piece.at)) continue;
     bool is_intact = false;
     SP_RETURN_CO(co_await IsIntactAlone(hidden, piece, 0, &is_intact));
     AddFlaw(op, hidden, piece, 0, is_intact);
@@ -243,13 +254,12 @@ Task Inspector::Search(InspectOp* op, bool* is_done) {
   co_return absl::OkStatus();
 }
 
-// Goes on by whole strips, to the next one that has something behind the walk's end. False: pages
+// Goes on by whole strips, to the next one that has something that the walk missed. False: pages
 // are missing.
 bool Inspector::SearchChunk(const Chunk& chunk, Index::Hold& hold, LiveBlocks* hidden) {
   Visit& visit = *visit_;
   if (visit.search != chunk.name) visit.search_block = 0;
   visit.search = chunk.name;
-  const uint64_t end = core_.segments.OffsetOf(visit.segment + 1);
   const uint64_t until_step = core_.index.steps() + kSearchSteps;
   const size_t before = hidden->blocks.size();
   bool stopped = false;
@@ -263,7 +273,7 @@ bool Inspector::SearchChunk(const Chunk& chunk, Index::Hold& hold, LiveBlocks* h
     for (const uint32_t i : BlocksOf(stopped ? 0 : patch.mask)) {
       const IndexEntry& entry = patch.entries[i];
       const uint64_t at = entry.location() * kLocationUnitBytes;
-      if (entry.is_hole() || at < visit.walk->at() || at >= end) continue;
+      if (entry.is_hole() || !visit.walk->MayHide(at)) continue;
       const MovedRecord named{chunk.name.lineage.value(), chunk.name.chunk.value(),
                               patch.key.layer};
       hidden->pieces.push_back({named, hidden->blocks.size(), at});

@@ -45,34 +45,45 @@ Task SegmentWalk::Next(uint32_t blocks_max, bool* found) {
   return has_cells_ ? NextCell(blocks_max, found) : NextBatch(blocks_max, found);
 }
 
-// A scrub stops at a cell whose descriptor hides blocks. Cleaning moves what it can.
 Task SegmentWalk::NextCell(uint32_t blocks_max, bool* found) {
-  const CellTable& cells = core_.segments.cells();
-  const auto indexed_in = [&](uint32_t cell) -> size_t {
-    return cells[segment_].is_counted ? cells[segment_].indexed_blocks[cell] : 0;
-  };
-  for (*found = false; !*found && next_cell_ < cells.segment_cells(); ++next_cell_) {
-    const uint64_t begin = at_ = core_.segments.OffsetOf(segment_) + OffsetOfCell(next_cell_);
-    live_ = {};
-    if (indexed_in(next_cell_) > 0 || cells[segment_].held_blocks > 0 ||
-        !cells[segment_].is_counted) {
-      reader_.Forget();
-      SP_RETURN_CO(co_await NextBatch(blocks_max, found));
-    }
-    if (evidence_ == Evidence::kIndex && live_.blocks.size() < indexed_in(next_cell_)) {
-      at_ = begin;
-      live_ = {};
-      *found = false;
-      break;
-    }
-    at_ = begin + kCellBytes;
+  for (*found = false; !*found && next_cell_ < core_.segments.cells().segment_cells();) {
+    SP_RETURN_CO(co_await LookAtCell(next_cell_++, blocks_max, found));
   }
   co_return absl::OkStatus();
 }
 
-bool SegmentWalk::has_seen_all_cells() const {
+Task SegmentWalk::LookAtCell(uint32_t cell, uint32_t blocks_max, bool* found) {
   const CellTable& cells = core_.segments.cells();
-  return has_cells_ && next_cell_ == cells.segment_cells() && cells[segment_].is_counted;
+  const uint64_t begin = at_ = core_.segments.OffsetOf(segment_) + OffsetOfCell(cell);
+  live_ = {};
+  *found = false;
+  if (cells[segment_].indexed_blocks[cell] > 0 || cells[segment_].held_blocks > 0 ||
+      !cells[segment_].is_counted) {
+    reader_.Forget();
+    SP_RETURN_CO(co_await NextBatch(blocks_max, found));
+  }
+  const CellTable::Row& row = cells[segment_];
+  hiding_cells_[cell] = row.is_counted ? live_.blocks.size() < row.indexed_blocks[cell] : !*found;
+  at_ = begin + kCellBytes;
+  co_return absl::OkStatus();
+}
+
+uint32_t SegmentWalk::CellAt(uint64_t at) const {
+  return static_cast<uint32_t>(at - core_.segments.OffsetOf(segment_) - OffsetOfCell(0)) /
+         kCellBytes;
+}
+
+bool SegmentWalk::MayHide(uint64_t at) const {
+  if (at >= core_.segments.OffsetOf(segment_ + 1)) return false;
+  if (!has_cells_) return at >= at_;
+  return at >= core_.segments.OffsetOf(segment_) + OffsetOfCell(0) && hiding_cells_[CellAt(at)];
+}
+
+Task SegmentWalk::LookAgainAt(uint64_t at) {
+  bool found = false;
+  SP_RETURN_CO(co_await LookAtCell(CellAt(at), kCellBlocks, &found));
+  live_ = {};
+  co_return absl::OkStatus();
 }
 
 Task SegmentWalk::NextBatch(uint32_t blocks_max, bool* found) {

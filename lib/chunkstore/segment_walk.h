@@ -4,9 +4,11 @@
 //
 // Always holds: it ends at the first place where no valid batch stands, be that the end of what was
 // written or damage. During a call the segment must have a reader (SegmentTable::AddReader).
-// Cells count as batches. What it has found in one is valid only as long as that reader stays.
+// Cells count as batches, and a damaged one hides no other. What it has found in a cell is valid
+// only as long as that reader stays.
 #pragma once
 
+#include <bitset>
 #include <cstdint>
 #include <optional>
 #include <vector>
@@ -51,8 +53,11 @@ class SegmentWalk {
   uint64_t at() const { return at_; }
   uint32_t segment() const { return segment_; }
   uint64_t sequence() const { return sequence_; }  // of the segment
-  // It has found all indexed blocks that each cell had when the walk passed it.
-  bool has_seen_all_cells() const;
+  // After its end: whether it may have missed a block at this offset of the device.
+  bool MayHide(uint64_t at) const;
+  bool has_hiding_cells() const { return hiding_cells_.any(); }
+  // At the cell of such a block, which may have been written since.
+  Task LookAgainAt(uint64_t at);
   uint64_t lookups() const { return lookups_; }
 
   // The payload of piece `first`, and of those behind it that are worth reading along. An empty
@@ -65,6 +70,8 @@ class SegmentWalk {
  private:
   Task NextBatch(uint32_t blocks_max, bool* found);
   Task NextCell(uint32_t blocks_max, bool* found);
+  Task LookAtCell(uint32_t cell, uint32_t blocks_max, bool* found);
+  uint32_t CellAt(uint64_t at) const;
   Task LoadBatch(bool* valid);
   bool HasLargeWrite() const;
   bool FindLive(uint32_t blocks_max, Index::Hold& hold);
@@ -79,6 +86,7 @@ class SegmentWalk {
   const Evidence evidence_;
   const bool has_cells_;
   uint32_t next_cell_ = 0;
+  std::bitset<kSegmentCellsMax> hiding_cells_;
   uint64_t at_;
   uint64_t lookups_ = 0;
   BatchHeader header_;

@@ -1,6 +1,7 @@
 #include "lib/chunkstore/store_core.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 
@@ -103,17 +104,33 @@ Task StoreCore::WriteSuperblocks() {
   ++superblock.generation;
   Buffer block = pool.Allocate(kSuperblockBytes);
   EncodeSuperblock(superblock, block.span());
+  // Other load may delay a write, so the first decision on cells takes several.
+  constexpr int kSeekProbes = 8;
+  const bool may_use_cells = has_cells_flag() && journal == nullptr;
+  const bool decides = may_use_cells && !is_only_read && !std::exchange(has_probed_seeks_, true);
+  int writes = decides ? kSeekProbes : 1;
+  do {
+    SP_RETURN_CO(co_await WriteBothCopies(block));
+  } while (--writes > 0 && may_seek_);
+  const bool used_cells = std::exchange(uses_cells, may_use_cells && !may_seek_);
+  if (device.info().rotational && (decides || uses_cells != used_cells)) {
+    Log(env::LogLevel::kInfo, uses_cells ? "only claims to rotate: large writes use cells"
+                                         : "seeks like a hard disk: large writes use no cells");
+  }
+  if (journal != nullptr) journal->writer().table().header.disk_generation = superblock.generation;
+  may_split = (superblock.extension.features & SuperblockExtension::kSplits) != 0;
+  co_return absl::OkStatus();
+}
+
+// Virtual disks often only claim to rotate. No head crosses a whole disk as fast as they write.
+Task StoreCore::WriteBothCopies(const Buffer& block) {
   Instant began;
   for (int copy = 0; copy < 2; ++copy) {  // never both at once (4.1)
     began = reactor.Now();
     SP_RETURN_CO(
         co_await WriteDevice(device, SuperblockOffset(superblock.size_bytes, copy), block.span()));
   }
-  // Virtual disks often only claim to rotate. No head crosses the whole disk this fast.
   if (reactor.Now() - began < fragments.seek_min * 3) may_seek_ = false;
-  uses_cells = has_cells_flag() && !may_seek_ && journal == nullptr;
-  if (journal != nullptr) journal->writer().table().header.disk_generation = superblock.generation;
-  may_split = (superblock.extension.features & SuperblockExtension::kSplits) != 0;
   co_return absl::OkStatus();
 }
 

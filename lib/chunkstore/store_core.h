@@ -139,6 +139,7 @@ class StoreCore {
 
  private:
   std::map<uint64_t, uint64_t> damage_;  // the sequence of its segment, by location
+  Task WriteBothCopies(const Buffer& block);
   void OnNextTurn();
 
   StreamHost& host_;
@@ -151,6 +152,7 @@ class StoreCore {
   std::vector<std::coroutine_handle<>> resuming_;
   env::Timer next_turn_;
   bool may_seek_ = device.info().rotational;
+  bool has_probed_seeks_ = false;
   uint64_t steps_ = 0;
   uint64_t turn_began_at_ = 0;  // in steps
 };
