@@ -10,6 +10,7 @@
 #include <cinttypes>
 #include <cstdio>
 #include <ctime>
+#include <utility>
 #include <vector>
 
 #include "lib/base/random.h"
@@ -150,6 +151,8 @@ void BM_Full(benchmark::State& state) {
     SparseStore store(medium, watch.Hook());
     store.Format();
     store.Open(1);
+    if (!medium.info().rotational) store.store().AllowCells();
+    store.Rest();
     store.set_spares_medium(true);
     Fill(store, blocks);
     WriteBlocks(store, 1'000'000, anywhere);
@@ -164,6 +167,7 @@ BENCHMARK(BM_Full)
     ->Unit(benchmark::kSecond)
     ->Args({1, 1})
     ->Args({4, 0})
+    ->Args({16, 0})
     ->Args({16, 1});
 
 // Whether it rotates. A drive of 16 TB with a million chunks of two blocks, which are deleted in
@@ -236,6 +240,47 @@ BENCHMARK(BM_Cleaning)
     ->Unit(benchmark::kSecond)
     ->ArgsProduct({{4}, {50, 70, 80, 90}, {0, 1}});
 
+// Per cent of a drive with segments of 32 MiB that are filled; whether it has cells; whether random
+// blocks age it first. Reports the bytes written per byte for each whole volume of random MiBs.
+void BM_LargeWrites(benchmark::State& state) {
+  SparseMedium medium(DriveOf(uint64_t{64} << 30));
+  SparseStore store(medium);
+  store.Format();
+  store.Open(1);
+  state.range(1) != 0 ? store.store().AllowCells() : store.store().UpgradeFormat();
+  store.Rest();
+  const uint64_t mibs = store.store().usage().usable_bytes / 100 * state.range(0) >> 20;
+  const uint64_t blocks = mibs * kRequestBlocksMax;
+  Random random(1);
+  uint64_t before = 0;
+  const auto cost = [&] {
+    const uint64_t now = store.device().counters().bytes_written;
+    return static_cast<double>(now - std::exchange(before, now)) / static_cast<double>(mibs << 20);
+  };
+  Fill(store, blocks);
+  if (state.range(2) != 0) {
+    WriteBlocks(store, blocks * 3 / 2, [&] { return random.Below(blocks); });
+    cost();
+    WriteBlocks(store, blocks, [&] { return random.Below(blocks); });
+    state.counters["small"] = cost();
+  }
+  cost();
+  for (auto _ : state) {
+    for (const char* volume : {"1st", "2nd", "3rd"}) {
+      for (uint64_t i = 0; i < mibs; ++i) {
+        store.Write(random.Below(mibs) * kRequestBlocksMax, kRequestBlocksMax);
+        store.Finish();
+      }
+      state.counters[volume] = cost();
+    }
+  }
+}
+BENCHMARK(BM_LargeWrites)
+    ->Iterations(1)
+    ->Unit(benchmark::kSecond)
+    ->ArgsProduct({{70, 90}, {0, 1}, {0}})
+    ->ArgsProduct({{70}, {0, 1}, {1}});
+
 // Returns the device requests for each MiB, from a sample of the volume.
 double ReadsPerMib(SparseStore& store, uint64_t mibs) {
   constexpr int kSamples = 1000;
@@ -271,6 +316,8 @@ void BM_Rest(benchmark::State& state) {
   SparseStore store(medium);
   store.Format();
   store.Open(1, uint64_t{1} << 30);  // The index is cached, so that only reads of data count.
+  store.store().AllowCells();
+  store.Rest();
   const uint64_t mibs = store.store().usage().usable_bytes / 100 * state.range(1) >> 20;
   const uint64_t blocks = mibs * kRequestBlocksMax;
   Random random(1);
