@@ -1,4 +1,5 @@
 // A store whose large writes go to cells (design 4.22): crashes, reuse, damage and a full disk.
+#include <array>
 #include <map>
 
 #include "lib/chunkstore/testing/index_damage.h"
@@ -329,6 +330,35 @@ TEST_F(CellTest, AScrubFindsDamageToABlockAndToADescriptorAndNoMore) {
   std::map<uint32_t, bool> flaws = {{kCellBlocks + 5, false}};
   for (uint32_t i = 0; i < kCellBlocks; ++i) flaws[2 * kCellBlocks + i] = true;
   EXPECT_EQ(Scrub(), flaws);
+}
+
+TEST_F(CellTest, AScrubDoesNotBlameWhatIsWrittenOverADamagedCell) {
+  AllowCells();
+  Write({0, kMib});
+  Close();
+  const uint64_t damaged = FindCells().front();
+  disk_.FlipBit(damaged + 200, 0);
+  const env::MemoryDisk start = disk_;
+  const auto header = [&] {
+    std::array<uint8_t, sizeof(BatchHeader)> bytes = {};
+    disk_.Read(damaged, bytes);
+    return bytes;
+  };
+  const auto first_use = header();
+  for (int step = 1, steps = 1; step <= steps && !HasFailure(); ++step) {
+    life_ = nullptr;
+    disk_ = start;
+    Open();
+    steps = 0;
+    const std::map<uint32_t, bool> flaws = Scrub([&] {
+      if (++steps != step) return;
+      Write({0, kCellBlocks});
+      for (int i = 0; i < 200 && header() == first_use; ++i) Write({kMib, kCellBlocks});
+      EXPECT_NE(header(), first_use);
+      life_->Idle();
+    });
+    EXPECT_EQ(flaws.lower_bound(kCellBlocks), flaws.end()) << "after step " << step;
+  }
 }
 
 TEST_F(CellTest, ALostIndexIsRebuiltFromCellsThatWereUsedSeveralTimes) {

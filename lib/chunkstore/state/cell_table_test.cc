@@ -123,6 +123,36 @@ TEST_F(CellTableTest, AnEmptySegmentGivesUpItsCells) {
   EXPECT_EQ(table_.emptied_count(), 1u);
 }
 
+TEST_F(CellTableTest, WhatWasEmptyInAnEarlierUseOfTheSegmentIsNotFree) {
+  Overwrite(cell_);
+  Checkpoint();
+  for (const int i : {0, 2, 3}) Overwrite(cells_[i]);
+  Checkpoint();
+  table_.Free(table_.Release());
+  for (uint32_t i = 0; i < 4 * table_.size(); ++i) ASSERT_NE(Write(), 0u);
+  EXPECT_EQ(CountFree(), 0u);
+}
+
+// Its discard could otherwise arrive after the segment's next use has begun.
+TEST_F(CellTableTest, ARetiredSegmentReleasesNoCell) {
+  Overwrite(cell_);
+  Checkpoint();
+  table_.RetireCells(0);
+  EXPECT_EQ(table_.ReleaseCells().cells, 0u);
+}
+
+// A killed process may still be writing to any cell that was free.
+TEST_F(CellTableTest, NoneIsFreeBetweenOpeningAndACheckpoint) {
+  CellTable opened(OffsetOfCell(4));
+  opened.Restore({.indexed_blocks = {kCellBlocks}}, /*held_blocks=*/0);
+  const auto is_read = [](uint32_t) { return false; };
+  EXPECT_EQ(opened.free_count(), 0u);
+  EXPECT_FALSE(opened.MayRelease(is_read));
+  opened.FindEmptied(0, 1, (*opened.BeginCheckpoint()[0])[0]);
+  opened.CheckpointDurable();
+  EXPECT_EQ(opened.Release(is_read).cells, 0b1110u);
+}
+
 TEST_F(CellTableTest, AWriteOfTwoRangesGetsNeighbours) {
   for (const int i : {0, 2, 3}) Overwrite(cells_[i]);
   Checkpoint();
