@@ -67,5 +67,7 @@ inline constexpr uint32_t kAcceptedRisksLevel = 6;
 inline constexpr uint32_t kHandoverLevel = 6;
 // Disks copy fragmented ranges together while they rest.
 inline constexpr uint32_t kDefragmentationLevel = 6;
+// Disks keep large writes in cells, which need no garbage collection.
+inline constexpr uint32_t kCellsLevel = 6;
 
 }  // namespace storpool::model

@@ -138,7 +138,9 @@ DiskHost::DiskHost(Services& services, const ChainContext& context,
 DiskHost::~DiskHost() = default;
 
 void DiskHost::FollowClusterLevel() {
-  if (!failed_ && services_.cluster_level >= model::kRecoveryLevel) store_->UpgradeFormat();
+  if (failed_) return;
+  if (services_.cluster_level >= model::kRecoveryLevel) store_->UpgradeFormat();
+  if (services_.cluster_level >= model::kCellsLevel) store_->AllowCells();
 }
 
 void DiskHost::LoadChains() {

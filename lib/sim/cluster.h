@@ -53,7 +53,7 @@ struct ClusterOptions {
   bool cleaning = false;  // stores collect garbage long before they are full
   bool hard_disks = false;
   bool defragments_eagerly = false;  // any two fragments of a range; needs level 6
-  bool cells = false;                // needs level 6
+  bool cells = false;                // stores free them soon, and check each reuse
   uint64_t journal_bytes = 0;  // of each disk on all nodes but the last; 0: they have none
   // Of templates "t" and "u", which keep this size until they are split; 0: as metadata chooses.
   uint32_t chains = 0;

@@ -138,14 +138,13 @@ void SimDevice::FailDueReads() {
 // Remembers where the payload of a batch of the log lies.
 void SimDevice::Note(const env::DeviceIo& io) {
   uint64_t at = io.offset_bytes;
-  if (IsJournal(id_) || site_.cells) {  // Slots and cells are soon reused.
-    uint64_t end = at;
-    for (const env::IoSlice& slice : io.slices) end += slice.size_bytes;
-    std::erase_if(site_.disks[id_].written, [&](const BatchWritten& batch) {
-      return batch.payload_at_bytes < end &&
-             at < batch.payload_at_bytes + uint64_t{batch.payload_blocks} * kBlockBytes;
-    });
-  }
+  // A journal's slots and cells are soon reused.
+  uint64_t end = at;
+  for (const env::IoSlice& slice : io.slices) end += slice.size_bytes;
+  std::erase_if(site_.disks[id_].written, [&](const BatchWritten& batch) {
+    return batch.payload_at_bytes < end &&
+           at < batch.payload_at_bytes + uint64_t{batch.payload_blocks} * kBlockBytes;
+  });
   for (const env::IoSlice& slice : io.slices) {
     chunkstore::BatchHeader header;
     const std::span<const uint8_t> bytes(slice.data, slice.size_bytes);

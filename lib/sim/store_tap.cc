@@ -128,10 +128,10 @@ node::OpenStore OpenTapped(Ledger& ledger, WrapStore wrap,
         if (cells) options.checkpoint_log_bytes = 4u << 20;  // Only a checkpoint frees cells.
         chunkstore::ChunkStore::Open(
             options, cluster,
-            [&ledger, wrap, cells, done = std::move(done)](
+            [&ledger, wrap, done = std::move(done)](
                 absl::StatusOr<std::unique_ptr<chunkstore::ChunkStore>> store) mutable {
               if (!store.ok()) return done(store.status());
-              auto tapped = std::make_unique<LedgerStore>(*std::move(store), ledger, cells);
+              auto tapped = std::make_unique<LedgerStore>(*std::move(store), ledger);
               if (!wrap) return done(std::move(tapped));
               done(wrap(std::move(tapped)));
             });

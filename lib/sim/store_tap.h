@@ -139,8 +139,8 @@ class LedgerStore final : public StoreTap,
                           private chunkstore::StoreEvents,
                           private chunkstore::DefragmentOp {
  public:
-  LedgerStore(std::unique_ptr<chunkstore::ChunkStore> inner, Ledger& ledger, bool cells)
-      : StoreTap(std::move(inner)), ledger_(ledger), disk_(identity().disk), cells_(cells) {}
+  LedgerStore(std::unique_ptr<chunkstore::ChunkStore> inner, Ledger& ledger)
+      : StoreTap(std::move(inner)), ledger_(ledger), disk_(identity().disk) {}
 
   void SetEvents(chunkstore::StoreEvents* events) override;
   std::map<ChainId, ChainRecord> TakeChains() override;
@@ -155,8 +155,6 @@ class LedgerStore final : public StoreTap,
   void SetCommitted(ChainId chain, Version committed) override;
   void Inspect(chunkstore::InspectOp* op) override;
   void Defragment(chunkstore::DefragmentOp* op) override;
-  // No node asks for cells yet.
-  void UpgradeFormat() override { cells_ ? AllowCells() : StoreTap::UpgradeFormat(); }
 
  private:
   void OnDone() override;
@@ -168,7 +166,6 @@ class LedgerStore final : public StoreTap,
 
   Ledger& ledger_;
   const DiskId disk_;
-  const bool cells_;
   chunkstore::StoreEvents* events_ = nullptr;
   chunkstore::DefragmentOp* defragmenting_ = nullptr;
   chunkstore::StoreUsage counted_;  // as the ledger was last told
