@@ -275,6 +275,27 @@ TEST_F(CellTest, ASlowReadKeepsItsCells) {
   disk_.set_latency(nullptr);
 }
 
+TEST_F(CellTest, ACellIsNotWrittenWhileItIsDiscarded) {
+  AllowCells();
+  for (uint32_t mib = 0; mib < 16; ++mib) Write({mib * kMib, kMib});
+  for (uint32_t mib = 0; mib < 16; ++mib) Write({mib * kMib, kCellBlocks}, EntryKind::kHole);
+  int discards = 0;
+  disk_.set_latency([&](const env::DeviceIo& io) {
+    if (io.op != Op::kDiscard || io.discard_bytes != kCellBytes) return Duration();
+    ++discards;
+    return Duration::Seconds(2);
+  });
+  for (int i = 0; i < 200 && discards == 0; ++i) {
+    Write({16 * kMib, kCellBlocks});  // Heavy load would skip the discard.
+    life_->reactor().AdvanceBy(Duration::Seconds(1));
+  }
+  ASSERT_EQ(discards, 1);
+  Write({0, kMib});
+  life_->reactor().AdvanceBy(Duration::Seconds(2));
+  ExpectAllRight();
+  disk_.set_latency(nullptr);
+}
+
 TEST_F(CellTest, AFullDiskTakesOverwritesAndTrimsOfAllSizes) {
   const uint64_t usable_bytes = store().usage().usable_bytes;
   AllowCells();
