@@ -50,7 +50,7 @@ class CellTest : public testing::Test {
     life_->Idle();
   }
   uint64_t Append(BlockRange blocks, EntryKind kind = EntryKind::kData, ChainId chain = kChain) {
-    version_ = Version(Epoch(1), version_.sequence() + 1);
+    version_ = Version(epoch_, version_.sequence() + 1);
     return store().AppendEntry(chain,
                                MakeEntry(pool_, kind, ChunkOf(blocks.first), LayerId(1),
                                          {blocks.first % kBlocksPerChunk, blocks.count}, version_));
@@ -125,6 +125,7 @@ class CellTest : public testing::Test {
   IndexDamager damager_{disk_};
   std::unique_ptr<StoreLife> life_;
   Random random_{1 + static_cast<uint64_t>(GTEST_FLAG_GET(random_seed))};
+  Epoch epoch_{1};
   Version version_;
   std::map<uint32_t, Version> expected_;  // none: no data
 };
@@ -393,6 +394,25 @@ TEST_F(CellTest, ALostIndexIsRebuiltFromCellsThatWereUsedSeveralTimes) {
   ExpectAllRight();
   WriteRandomly(60, 30);
   ExpectAllRight();
+}
+
+TEST_F(CellTest, ALostIndexIsRebuiltFromCellsWhoseLogRecordsAreGone) {
+  AllowCells();
+  for (uint32_t mib = 0; mib < 8; ++mib) Write({mib * kMib, kMib});
+  Append({0, kMib});  // never committed
+  epoch_ = Epoch(2);
+  store().AppendVoid(kChain, expected_[7 * kMib], epoch_);
+  for (int i = 0; i < 200; ++i) Write({8 * kMib + 1, kMib - 2});  // They fill the log.
+  Close();
+  const env::MemoryDisk start = disk_;
+  for (const Repair repair : {Repair::kIndex, Repair::kSalvage}) {
+    life_ = nullptr;
+    disk_ = start;
+    damager_.EraseTables();
+    Open(repair);
+    EXPECT_TRUE(store().Uncertain(1).empty());
+    ExpectAllRight();
+  }
 }
 
 TEST_F(CellTest, ASalvageDoesWithoutTheNewestCheckpoint) {

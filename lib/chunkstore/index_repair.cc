@@ -47,6 +47,7 @@ class IndexRepair {
   Task ScanSegments();
   Task Scan(uint32_t segment);
   Task OfferBatch(const ScannedBatch& batch);
+  bool WasIndexed(const ScannedBatch& cell) const;
   Task Offer(ScannedBlock found);
   bool IsInBacklog(PatchKey key, const ScannedBlock& found) const;
   Version& CommittedIn(ChainId chain, Epoch epoch) { return committed_[{chain, epoch}]; }
@@ -62,6 +63,7 @@ class IndexRepair {
   std::vector<LostTable> lost_;
   std::map<uint64_t, Affected> affected_;  // by serial number
   std::vector<uint32_t> expected_blocks_;  // by segment, as the checkpoint has them
+  CellTable::Snapshot expected_cells_;     // likewise
   // The committed versions of an epoch have no gaps: all up to these were committed.
   std::map<std::pair<ChainId, Epoch>, Version> committed_;
   std::vector<ScannedBlock> maybe_voided_;
@@ -170,6 +172,7 @@ BlockMask IndexRepair::LiveOf(const Chunk* chunk, const Patch& patch) const {
 }
 
 Task IndexRepair::Recount() {
+  expected_cells_ = core_.segments.cells().CopyRows();
   expected_blocks_ = core_.segments.ClearIndexed();
   for (const auto& [serial, affected] : affected_)
     chunks_.ClearCounts(*chunks_.Change(affected.key, serial));
@@ -293,6 +296,7 @@ Task IndexRepair::OfferBatch(const ScannedBatch& batch) {
   const bool has_live_data = segment.state != SegmentTable::State::kFree &&
                              segment.sequence == h.segment_sequence &&
                              (expected_blocks_[batch.segment] > 0 || may_be_later);
+  const bool is_committed = h.magic == BatchHeader::kCellMagic && WasIndexed(batch);
   uint64_t at = core_.segments.OffsetOf(batch.segment) + h.offset_bytes +
                 RoundUp(h.descriptor_bytes, core_.superblock.sector_bytes);
   RecordReader reader(batch.bytes(), h);
@@ -310,9 +314,21 @@ Task IndexRepair::OfferBatch(const ScannedBatch& batch) {
           blocks.begin() + record.PlaceAt(0).cells_from * (record.cell_blocks > 0);
       blocks.erase(in_cells, in_cells + record.cell_blocks);
     }
-    for (const ScannedBlock& found : blocks) SP_RETURN_CO(co_await Offer(found));
+    for (ScannedBlock& found : blocks) {
+      if (is_committed) found.arrival = Arrival::kCommitted;
+      SP_RETURN_CO(co_await Offer(found));
+    }
   }
   co_return absl::OkStatus();
+}
+
+// A cell outlives the log record that proves its entry committed. The checkpoint proves that too.
+bool IndexRepair::WasIndexed(const ScannedBatch& cell) const {
+  const uint32_t page = cell.segment / CellTable::kPageRows;
+  if (page >= expected_cells_.size() || expected_cells_[page] == nullptr) return false;
+  const CellTable::Row& row = (*expected_cells_[page])[cell.segment % CellTable::kPageRows];
+  return row.has_cells && row.is_counted &&
+         row.indexed_blocks[(cell.header.offset_bytes - OffsetOfCell(0)) / kCellBytes] > 0;
 }
 
 Task IndexRepair::Offer(ScannedBlock found) {

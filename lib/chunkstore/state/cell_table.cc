@@ -48,8 +48,9 @@ void CellTable::Restore(const CellRow& stored, uint32_t held_blocks) {
 }
 
 void CellTable::ClearCounts() {
-  for (const std::shared_ptr<Page>& page : pages_) {
+  for (std::shared_ptr<Page>& page : pages_) {
     if (page == nullptr) continue;
+    page = std::make_shared<Page>(*page);  // A snapshot keeps the counts.
     for (Row& row : *page) {
       row.indexed_blocks = {};
       row.is_counted = true;
@@ -112,7 +113,7 @@ CellTable::Cell CellTable::Take(bool wants_two) {
 
 CellTable::Snapshot CellTable::BeginCheckpoint() {
   emptied_count_ = 0;
-  return {pages_.begin(), pages_.end()};
+  return CopyRows();
 }
 
 // Held blocks are not counted by cell: few segments have any, and those wait for a later

@@ -76,6 +76,7 @@ class CellTable {
   // can.
   Cell Take(bool wants_two);
 
+  Snapshot CopyRows() const { return {pages_.begin(), pages_.end()}; }
   Snapshot BeginCheckpoint();
   // For each segment that had live blocks in the snapshot: its empty cells await this checkpoint.
   void FindEmptied(uint32_t segment, uint64_t sequence, const Row& then);
