@@ -415,6 +415,22 @@ TEST_F(CellTest, ALostIndexIsRebuiltFromCellsWhoseLogRecordsAreGone) {
   }
 }
 
+TEST_F(CellTest, TheLastSmallWritesOfAnEpochAreFoundWithoutTheirCommit) {
+  AllowCells();
+  Append({5, 1});
+  Expect({5, 1}, version_);
+  Close();
+  Open();
+  store().SetCommitted(kChain, version_);  // Its record lies in a segment without live data.
+  epoch_ = Epoch(2);
+  for (int i = 0; i < 200; ++i) Write({kMib + 1, kMib - 2});
+  Close();
+  damager_.EraseTables();
+  Open(Repair::kIndex);
+  EXPECT_TRUE(store().Uncertain(1).empty());
+  ExpectAllRight();
+}
+
 TEST_F(CellTest, ASalvageDoesWithoutTheNewestCheckpoint) {
   AllowCells();
   WriteRandomly(120, 30);

@@ -49,6 +49,7 @@ class IndexRepair {
   Task OfferBatch(const ScannedBatch& batch);
   bool WasIndexed(const ScannedBatch& cell) const;
   Task Offer(ScannedBlock found);
+  Task ProveByDigests();
   bool IsInBacklog(PatchKey key, const ScannedBlock& found) const;
   Version& CommittedIn(ChainId chain, Epoch epoch) { return committed_[{chain, epoch}]; }
   void NoteCommitted(ChainId chain, Version version);
@@ -81,6 +82,7 @@ Task IndexRepair::Run() {
     }
   }
   SP_RETURN_CO(co_await ScanSegments());
+  SP_RETURN_CO(co_await ProveByDigests());
   const size_t uncertain = MarkUnproven();
   core_.Log(
       env::LogLevel::kWarning,
@@ -351,6 +353,41 @@ Task IndexRepair::Offer(ScannedBlock found) {
     co_return absl::OkStatus();
   }
   co_return co_await Insert(key, found.block % kStripBlocks, found.entry, may_be_lost);
+}
+
+// The record that committed an epoch's last entries may be gone. If a chunk has its expected digest
+// with all such entries, none of them was voided.
+Task IndexRepair::ProveByDigests() {
+  std::map<uint64_t, std::map<std::pair<PatchKey, uint32_t>, IndexEntry>> by_serial;
+  for (const ScannedBlock& found : maybe_voided_) {
+    const uint64_t serial = chunks_.Find(found.chunk)->serial;
+    const LayerId layer =
+        core_.state.lines().TargetOf(found.chunk, found.layer, {found.block, 1}).layer;
+    const PatchKey key{StripOf(serial, found.block), layer.value()};
+    IndexEntry& best =
+        by_serial[serial].try_emplace({key, found.block % kStripBlocks}, found.entry).first->second;
+    if (found.entry.version().Replaces(best.version())) best = found.entry;
+  }
+  for (const auto& [serial, entries] : by_serial) {
+    const Affected& affected = affected_.at(serial);
+    if (!affected.expected.is_known() || UnprovenOf(affected).count == 0) continue;
+    ChunkDigest digest = chunks_.Find(affected.key)->digest;
+    for (const auto& [place, entry] : entries) {
+      const auto [key, i] = place;
+      co_await core_.Pace(4 + tree_.runs().size());
+      for (Index::Hold hold(core_.cache); !tree_.Get(key, MaskOf(i), hold, &old_);) {
+        SP_RETURN_CO(co_await core_.Await(hold));
+      }
+      if (old_.Has(i) && !entry.version().Replaces(old_.entries[i].version())) continue;
+      if (old_.Has(i)) digest.Count(key.layer, BlockOf(key, i), old_.entries[i], -1);
+      digest.Count(key.layer, BlockOf(key, i), entry, 1);
+    }
+    if (digest.bits != affected.expected.bits) continue;
+    for (const auto& [place, entry] : entries) {
+      SP_RETURN_CO(co_await Insert(place.first, place.second, entry, /*may_be_newer=*/true));
+    }
+  }
+  co_return absl::OkStatus();
 }
 
 // The digest covers the tree only.
