@@ -12,7 +12,7 @@ namespace {
 // Requests of other clients queue behind these.
 constexpr uint32_t kBatchRequestsMax = 16;
 constexpr uint64_t kBatchBytesMax = uint64_t{1} << 20;
-constexpr uint64_t kPieceBytes = uint64_t{256} << 10;
+constexpr uint64_t kPieceBytes = uint64_t{512} << 10;  // one cell (design 4.22)
 // Backups run beside guests every day, and nobody waits for them as for a restore.
 constexpr uint64_t kReadPieceBytes = uint64_t{128} << 10;
 constexpr uint64_t kReadCostFactor = 4;
