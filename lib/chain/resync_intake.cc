@@ -87,7 +87,7 @@ void ApplyFirst(ReplicaState& s, Instant now, Effects& out) {
     sync.borrowed_bytes += sync.loans.back().size_bytes;
   }
   sync.room_bytes -= std::min(sync.room_bytes, size_bytes);
-  if (sync.room_bytes < kCreditLowBytes) AskSyncRoom(s, out);
+  if (sync.room_bytes < (sync.complete ? kCreditFirstBytes : kCreditLowBytes)) AskSyncRoom(s, out);
 }
 
 void EndForSpace(ReplicaState& s, bool held_by_resyncs, Instant now, Effects& out) {
@@ -102,7 +102,13 @@ void EndForSpace(ReplicaState& s, bool held_by_resyncs, Instant now, Effects& ou
 }  // namespace
 
 void AskSyncRoom(ReplicaState& s, Effects& out) {
-  AskOnce(s.sync_target, {RoomFor::kSync, kCreditPieceBytesMax}, out);
+  SyncTarget& sync = s.sync_target;
+  AskOnce(sync, {RoomFor::kSync, sync.complete ? kCreditPieceBytesMin : kCreditPieceBytesMax}, out);
+}
+
+void ReturnIdleSyncRoom(SyncTarget& sync, Effects& out) {
+  if (sync.room_bytes <= kCreditFirstBytes) return;
+  out.Add(ReturnRoom{std::exchange(sync.room_bytes, kCreditFirstBytes) - kCreditFirstBytes});
 }
 
 void OnSyncRoom(ReplicaState& s, const RoomAnswer& answer, Instant now, Effects& out) {

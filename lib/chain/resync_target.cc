@@ -41,6 +41,7 @@ void CountChunks(ReplicaState& s, Effects& out) {
   }
   if (!sync.scan_ended || !sync.chunks.empty() || sync.complete) return;
   sync.complete = true;
+  ReturnIdleSyncRoom(sync, out);
   // The source has nothing of these. The record ends their uncertain ranges in the store.
   for (const ChunkKey& chunk : s.uncertain)
     Append(s, out, AppendChunkBase{chunk, sync.stream_base});
@@ -130,6 +131,7 @@ void OpenSync(ReplicaState& s, Effects& out) {
   SyncTarget& sync = s.sync_target;
   const DiskId to = Source(s);
   sync.stage = SyncTarget::Stage::kOpening;
+  ReturnIdleSyncRoom(sync, out);
   sync.session = {s.connected.at(to).incarnation, s.self.incarnation, ++sync.sessions_opened};
   for (const ChunkKey& chunk : s.uncertain) s.chunk_bases[chunk] = Version();
   auto it = s.chunk_bases.begin();

@@ -272,6 +272,8 @@ std::optional<Version> DurableBase(const ReplicaState& s);
 
 // ---- resync_intake.cc (4.11) ----------------------------------------------------------------
 void AskSyncRoom(ReplicaState& s, Effects& out);
+// Before the scan and after it, a session keeps only what an idle serving member does.
+void ReturnIdleSyncRoom(SyncTarget& sync, Effects& out);
 void OnSyncRoom(ReplicaState& s, const RoomAnswer& answer, Instant now, Effects& out);
 void OnSyncData(ReplicaState& s, SyncData&& data, Instant now, Effects& out);
 void OnNewBlocks(ReplicaState& s, uint64_t query, uint32_t blocks, Instant now, Effects& out);

@@ -32,6 +32,21 @@ absl::Status SnapshotDuringAWrite(RecoveryScene& scene, uint64_t chunk) {
   return result.value_or(absl::DeadlineExceededError("no answer"));
 }
 
+// It waits longer after each restart before it may serve again.
+TEST(ResyncTest, AMirrorThatHasCaughtUpReservesNoMoreThanAServingOne) {
+  RecoveryScene scene({.disk_bytes = 256 * kMib});
+  for (int restart = 0; restart < 6; ++restart) {
+    scene.node(1).Crash(/*power_lost=*/true);
+    scene.Run(3);
+    scene.node(1).Start();
+    for (int second = 0; second < 10; ++second) {
+      scene.Run(1);
+      ASSERT_EQ(scene.FindingOf("disk-full"), std::nullopt) << restart;
+    }
+  }
+  EXPECT_NE(scene.FindingOf("chains-syncing"), std::nullopt);
+}
+
 TEST(ResyncTest, ASnapshotSucceedsDuringTheFirstWriteAfterARestartOrResync) {
   RecoveryScene scene({});
   for (const int id : {1, 2, 3}) {
