@@ -3,7 +3,7 @@
 # its rules. Usage: check.sh [MODEL...]. Exit code: 0 if so, else 1.
 set -euo pipefail
 folder=$(dirname "$(realpath "$0")")
-wanted=" ${*:-split reads lease parents cells} "
+wanted=" ${*:-split reads lease parents cells merges} "
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
@@ -64,5 +64,10 @@ check holds cells
 for switch in NO_INDEXED NO_HELD NO_DURABLE NO_SNAPSHOT NO_READERS NO_DISCARD_FIRST NO_WAIT \
   NO_CELL_FIRST NO_VERIFY REACH_REUSE; do
   check fails cells $switch
+done
+
+check holds merges
+for switch in NO_MARK NO_MARK_IN_RESYNC NO_OLDEST NO_DONE NO_RESTART NO_FORMER REACH_CONFLICT; do
+  check fails merges $switch
 done
 exit $failed
