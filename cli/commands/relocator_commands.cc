@@ -110,7 +110,11 @@ absl::StatusOr<Output> Tasks(Session& session, const Arguments&) {
                {"left", Align::kRight}});
   json::Json data = json::Json::array();
   uint64_t left = 0;
+  std::string waits;
   for (const Task& task : answer->tasks()) {
+    if (!task.waits_for().empty()) {
+      absl::StrAppend(&waits, task.kind(), " ", task.name(), " waits for ", task.waits_for(), "\n");
+    }
     data.push_back(json::JsonOf(task));
     left += task.bytes_left();
     const uint64_t completed = std::min(task.completed(), task.all());
@@ -124,6 +128,7 @@ absl::StatusOr<Output> Tasks(Session& session, const Arguments&) {
       .data = data,
       .generation = answer->generation(),
       .table = table,
+      .text = waits,
       .work_goes_on = !answer->tasks().empty(),
       .progress = absl::StrCat(answer->tasks_size(), " tasks, ", FormatSize(left), " left")};
 }
@@ -158,7 +163,7 @@ std::vector<Command> RelocatorCommands() {
        .details = kUsageOfTemplateHelp,
        .run = DisksOfSnapshot},
       {.pattern = "task list",
-       .summary = "List background tasks: recovery, relocator, delete, fill",
+       .summary = "List background tasks: recovery, relocator, delete, fill, merge",
        .may_watch = true,
        .details = "With --watch it exits when no task remains.",
        .run = Tasks},

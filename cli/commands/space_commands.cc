@@ -1,5 +1,5 @@
-// volume usedSpace, snapshot space, snapshot changes: what is stored and where, what it costs, what
-// a deletion would free.
+// volume usedSpace, volume space, project space, snapshot space, snapshot changes: what is stored
+// and where, what it costs, what a deletion would free.
 #include <string>
 #include <utility>
 
@@ -79,6 +79,50 @@ absl::StatusOr<Output> Snapshots(Session& session, const Arguments& arguments) {
   return ShowSpace(session, arguments.Text("NAME"), true);
 }
 
+absl::StatusOr<Output> ShowHolders(Session& session, SpaceListRequest request) {
+  request.set_explain(true);
+  const absl::StatusOr<SpaceListAnswer> answer = session.admin.Call(request);
+  if (!answer.ok()) return answer.status();
+  if (!answer->explains()) {
+    return absl::UnimplementedError(
+        "metadata runs a release that cannot explain space; upgrade it, or see 'snapshot space'");
+  }
+  Table table({{"kind"},
+               {"name"},
+               {"stored", Align::kRight},
+               {"deleting frees", Align::kRight},
+               {"note", Align::kLeft, true}});
+  json::Json data = json::Json::array();
+  uint64_t stored = 0;
+  for (const SpaceListAnswer::Holder& one : answer->holders()) {
+    table.AddRow({one.kind(), one.name(), SizeCell(one.stored_bytes()), SizeCell(one.freed_bytes()),
+                  one.note()});
+    data.push_back({{"kind", one.kind()},
+                    {"name", one.name()},
+                    {"storedSize", one.stored_bytes()},
+                    {"freedSize", one.freed_bytes()},
+                    {"note", one.note()}});
+    stored += one.stored_bytes();
+  }
+  table.AddTotals({"all", "", FormatSize(stored), "", ""});
+  return Output{.data = data,
+                .generation = answer->generation(),
+                .table = table,
+                .missing = answer->missing()};
+}
+
+absl::StatusOr<Output> HoldersOfVolume(Session& session, const Arguments& arguments) {
+  SpaceListRequest request;
+  request.add_names(arguments.Text("NAME"));
+  return ShowHolders(session, request);
+}
+
+absl::StatusOr<Output> HoldersOfProject(Session& session, const Arguments& arguments) {
+  SpaceListRequest request;
+  request.set_project(arguments.Text("NAME"));
+  return ShowHolders(session, request);
+}
+
 absl::StatusOr<Output> ChangedRanges(Session& session, const Arguments& arguments) {
   SnapshotChangesRequest request;
   request.set_snapshot(arguments.Text("NAME"));
@@ -112,6 +156,14 @@ std::vector<Command> SpaceCommands() {
       {.pattern = "volume NAME usedSpace",
        .summary = "Show the current space usage of one volume",
        .run = Volumes},
+      {.pattern = "volume NAME space",
+       .summary = "Show what holds a volume's space, and what deleting each snapshot would free",
+       .details = "Lists the volume, its snapshots and its parents, also deleted ones, with what "
+                  "still needs them. Sizes are without replication.",
+       .run = HoldersOfVolume},
+      {.pattern = "project NAME space",
+       .summary = "Show what holds a project's space, and what deleting each part would free",
+       .run = HoldersOfProject},
       {.pattern = "snapshot space",
        .summary = "Show what each snapshot stores, and what deleting it would free",
        .details = "stored: data written since the previous snapshot. used: space freed by deleting "

@@ -4,6 +4,8 @@
 #include "absl/strings/str_cat.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/policy.h"
+#include "lib/base/check.h"
+#include "lib/base/reasons.h"
 #include "lib/control/released_texts.h"
 #include "lib/json/volumes.h"
 
@@ -11,6 +13,24 @@ namespace storpool::cli {
 namespace {
 
 constexpr std::string_view kBase = "base";  // of a rebase: no parent at all
+
+// For a command that adds a parent to a row: metadata itself waits only some seconds for room in
+// it.
+template <class Request>
+absl::StatusOr<api::AnswerOf<Request>> CallAwaitingMerges(Session& session,
+                                                          const Request& request) {
+  while (true) {
+    absl::StatusOr<api::AnswerOf<Request>> answer = session.admin.Call(request);
+    if (ApiErrorOf(answer.status()).reason() != reasons::kAwaitsMerge) return answer;
+    session.world.err << answer.status().message() << "\n";
+    SP_ASSIGN_OR_RETURN(const TaskListAnswer work, session.admin.Call(TaskListRequest()));
+    for (const Task& task : work.tasks()) {
+      if (task.kind() != "merge") continue;
+      session.world.err << "merging " << task.name() << ": " << task.completed() << " of "
+                        << task.all() << " chunks\n";
+    }
+  }
+}
 
 VolumeCreateRequest CreateRequest(const Arguments& arguments) {
   VolumeCreateRequest request;
@@ -49,7 +69,8 @@ absl::StatusOr<Output> MakeVolume(Session& session, const Arguments& arguments) 
   if (arguments.Has("parent") && arguments.Has("baseOn")) {
     return UsageError("\"parent\" and \"baseOn\" are mutually exclusive");
   }
-  const absl::StatusOr<VolumeCreateAnswer> answer = session.admin.Call(CreateRequest(arguments));
+  const absl::StatusOr<VolumeCreateAnswer> answer =
+      CallAwaitingMerges(session, CreateRequest(arguments));
   if (!answer.ok()) return answer.status();
   return Output{.data = json::JsonOf(*answer),
                 .generation = answer->generation(),
@@ -61,7 +82,7 @@ absl::StatusOr<Output> ChangeVolume(Session& session, const Arguments& arguments
   if (arguments.Has("size") && arguments.Has("sizeAdd")) {
     return UsageError("\"size\" and \"sizeAdd\" are mutually exclusive");
   }
-  return ChangeOutput(session.admin.Call(VolumeChangeOf(arguments)));
+  return ChangeOutput(CallAwaitingMerges(session, VolumeChangeOf(arguments)));
 }
 
 // Without create or update: whichever it is.
@@ -105,7 +126,7 @@ absl::StatusOr<Output> Revert(Session& session, const Arguments& arguments) {
   request.set_name(arguments.Text("NAME"));
   request.set_to_snapshot(arguments.Text("SNAPSHOT"));
   request.set_revert_size(arguments.Has("revertSize"));
-  return ChangeOutput(session.admin.Call(request));
+  return ChangeOutput(CallAwaitingMerges(session, request));
 }
 
 absl::StatusOr<Output> CancelMove(Session& session, const Arguments& arguments) {
@@ -116,7 +137,7 @@ absl::StatusOr<Output> CancelMove(Session& session, const Arguments& arguments) 
   const std::string loss = absl::StrCat("All writes to ", request.name(),
                                         " since it moved to the lost place will be lost.");
   if (request.discard_writes() && !Confirmed(session, loss)) return Declined();
-  const absl::StatusOr<ChangeAnswer> answer = session.admin.Call(request);
+  const absl::StatusOr<ChangeAnswer> answer = CallAwaitingMerges(session, request);
   // Older metadata passes over the field.
   if (answer.ok() && control::HasChangedNothing(answer->info())) {
     return absl::UnimplementedError(
@@ -270,11 +291,12 @@ std::vector<Command> VolumeChangeCommands() {
       RebaseCommand(
           "volume NAME rebase [SNAPSHOT]", "Make a volume independent of its parents",
           "Copies the inherited data in the background; follow progress with volume status "
-          "--watch. Delete the volume's snapshots first, because they depend on the parents.",
+          "--watch. Its snapshots keep their contents; below feature level 6, delete them first.",
           RebaseVolume),
-      RebaseCommand("snapshot NAME rebase [SNAPSHOT]",
-                    "Make a snapshot independent of its parents: refused if it has any",
-                    "A snapshot cannot be rebased; rebase its volume instead.", RebaseSnapshot),
+      RebaseCommand("snapshot NAME rebase [SNAPSHOT]", "Make a snapshot independent of its parents",
+                    "The volume and snapshots that share its history become independent too. Needs "
+                    "feature level 6.",
+                    RebaseSnapshot),
   };
 }
 

@@ -249,6 +249,11 @@ class Admin final : public Commands {
                   Ended ended);
   ChangeAnswer AnswerFrom(const metadata::CommandResult& result) const;
   void Change(metadata::Command command, Done<ChangeAnswer> done);
+  // As Leader::Propose, but a command that finds too many parents in a row waits for their merge.
+  void ProposeOrAwaitMerge(metadata::Command command, metadata::Caller caller,
+                           absl::AnyInvocable<void(absl::StatusOr<metadata::CommandResult>)> done,
+                           int tries = 0);
+  void ExplainSpace(const SpaceListRequest& request, Done<SpaceListAnswer> done);
   void Update(const VolumeUpdateRequest& request, Done<ChangeAnswer> done);
   // `snapshot`: only one, or only a volume.
   absl::StatusOr<Volume> Find(const std::string& name, std::optional<bool> snapshot) const;

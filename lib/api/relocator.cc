@@ -6,11 +6,13 @@
 #include <vector>
 
 #include "lib/api/admin.h"
+#include "lib/api/space_holders.h"
 #include "lib/health/chain_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/access/projects.h"
 #include "lib/metadata/state/volumes/lines.h"
+#include "lib/metadata/state/volumes/merges.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 
 namespace storpool::api {
@@ -27,7 +29,7 @@ bool Serves(const metadata::ChainRecord& record, uint32_t disk) {
   });
 }
 
-// Deletions of snapshots, one a line, and fills of clones; in chunks.
+// Deletions of snapshots, one a line, fills and merges; in chunks.
 void AddLayerTasks(const metadata::Leader& leader, const std::string& project,
                    TaskListAnswer& answer) {
   const metadata::State& state = leader.state();
@@ -43,15 +45,18 @@ void AddLayerTasks(const metadata::Leader& leader, const std::string& project,
     task.set_name(metadata::NameOf(*snapshot));
     task.set_all(work.all);
     task.set_completed(work.all - work.left);
+    if (project.empty()) task.set_waits_for(NodesAwaitedByRemoval(state, line));
   }
-  for (const auto& [lineage, fill] : state.fills()) {
-    const Volume* volume = state.FindVolume(fill.volume());
-    if (fill.done() || volume == nullptr || !metadata::Owns(project, volume->project())) continue;
-    Task& task = *answer.add_tasks();
-    task.set_kind("fill");
-    task.set_name(metadata::NameOf(*volume));
-    task.set_all(fill.end());
-    task.set_completed(fill.next());
+  for (const auto* fills : {&state.fills(), &state.merges()}) {
+    for (const auto& [lineage, fill] : *fills) {
+      const Volume* volume = metadata::UserOfFill(state.records(), fill);
+      if (fill.done() || volume == nullptr || !metadata::Owns(project, volume->project())) continue;
+      Task& task = *answer.add_tasks();
+      task.set_kind(metadata::IsAutomaticMerge(fill) ? "merge" : "fill");
+      task.set_name(metadata::NameOf(*volume));
+      task.set_all(fill.end());
+      task.set_completed(fill.next());
+    }
   }
 }
 

@@ -79,7 +79,8 @@ void AddSpace(const metadata::State& state, const metadata::Leader::Space& space
   const Table& table = *state.FindTable(state.FindLine(lineage)->table());
   one.set_raw_bytes(one.stored_bytes() * table.replication());
   if (volume.snapshot()) {
-    if (own != space.layers.end()) one.set_space_used_bytes(own->second.freed_bytes());
+    if (own != space.layers.end() && state.Clones(lineage, layer) == 0)
+      one.set_space_used_bytes(own->second.freed_bytes());
     return;
   }
   uint64_t used = StoredUpTo(space, lineage, layer);
@@ -94,6 +95,7 @@ void AddSpace(const metadata::State& state, const metadata::Leader::Space& space
 }  // namespace
 
 void Admin::Call(const SpaceListRequest& request, Done<SpaceListAnswer> done) {
+  if (request.explain()) return ExplainSpace(request, std::move(done));
   std::vector<uint64_t> wanted;
   std::set<uint64_t> lineages;
   if (request.names().empty()) {

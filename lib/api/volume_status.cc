@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/api/admin.h"
+#include "lib/api/space_holders.h"
 #include "lib/health/volume_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/live/relocation.h"
@@ -17,6 +18,7 @@
 #include "lib/metadata/state/chains/maintenance.h"
 #include "lib/metadata/state/chains/placing.h"
 #include "lib/metadata/state/chains/recovery.h"
+#include "lib/metadata/state/volumes/merges.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 
 namespace storpool::api {
@@ -134,31 +136,37 @@ void AddKeptSource(const std::vector<std::string>& snapshots, VolumeStatus& stat
   status.mutable_source_kept_by()->Add(snapshots.begin(), snapshots.end());
   if (snapshots.empty() || !status.reason().empty()) return;
   const auto shown = std::span(snapshots).first(std::min(snapshots.size(), kNamesShown));
-  status.set_reason(
-      absl::StrCat("it has moved; its former place keeps data until these snapshots and their "
-                   "clones are deleted: ",
-                   absl::StrJoin(shown, ", "),
-                   snapshots.size() > shown.size()
-                       ? absl::StrCat(" and ", snapshots.size() - shown.size(), " more")
-                       : ""));
+  status.set_reason(absl::StrCat(
+      "it has moved; its former place keeps data until these snapshots, and what reads "
+      "them, are deleted: ",
+      absl::StrJoin(shown, ", "),
+      snapshots.size() > shown.size()
+          ? absl::StrCat(" and ", snapshots.size() - shown.size(), " more")
+          : ""));
 }
 
-void AddWork(const metadata::Leader& leader, const Volume& volume, VolumeStatus& status) {
-  const auto fill = leader.state().fills().find(volume.lineage());
+void AddWork(const metadata::Leader& leader, const Volume& volume, const std::string& project,
+             VolumeStatus& status) {
+  const metadata::Records& records = leader.state().records();
+  const metadata::FillRecord* fill = records.fills.Find(volume.lineage());
+  if (fill == nullptr || fill->done() || fill->volume() != volume.id())
+    fill = records.merges.Find(volume.lineage());
   const bool is_read =
       volume.snapshot() && leader.state().Clones(volume.lineage(), volume.layer()) > 0;
   if (volume.deleted() && is_read) {
-    status.set_reason("deleted; it is removed once its clones are deleted or rebased");
+    status.set_reason("deleted, but still " +
+                      WhyLayerStays(leader, volume.lineage(), volume.layer(), project));
   } else if (volume.deleted()) {
     const metadata::LineProgress::Work work = leader.lines().WorkOn(volume.lineage());
     status.set_work("deleting");
     status.set_work_all(work.all);
     status.set_work_done(work.all - work.left);
-  } else if (fill != leader.state().fills().end() && fill->second.volume() == volume.id() &&
-             !fill->second.done()) {
-    status.set_work("filling");
-    status.set_work_all(fill->second.end());
-    status.set_work_done(fill->second.next());
+    const std::string awaited = NodesAwaitedByRemoval(leader.state(), volume.lineage());
+    if (!awaited.empty()) status.set_reason("deleted; its removal waits for " + awaited);
+  } else if (fill != nullptr) {
+    status.set_work(metadata::IsAutomaticMerge(*fill) ? "merging" : "filling");
+    status.set_work_all(fill->end());
+    status.set_work_done(fill->next());
   }
 }
 
@@ -194,7 +202,7 @@ void Admin::Call(const VolumeStatusRequest& request, Done<VolumeStatusAnswer> do
     if (status.reason().empty() && metadata::HasLostRanges(state().records(), *volume, lost)) {
       status.set_reason("some ranges were lost, and fail reads until they are overwritten");
     }
-    AddWork(leader_, *volume, status);
+    AddWork(leader_, *volume, project, status);
     AddKeptSource(keeping[volume->id()], status);
   }
   done(std::move(answer));

@@ -58,13 +58,13 @@ uint64_t BytesToCopy(const SpaceListAnswer::One& one) {
 }
 
 std::string DescribeReturn(const metadata::State& state, const Volume& volume) {
-  return absl::StrCat(
-      "the move is cancelled",
-      state.fills().contains(volume.lineage())
-          ? "; what was written since it began is copied back, see 'task list'"
-          : "",
-      "; a transient snapshot holds the older data, also where that is overwritten, until 'volume ",
-      metadata::NameOf(volume), " rebase' or another move");
+  return absl::StrCat("the move is cancelled",
+                      state.fills().contains(volume.lineage())
+                          ? "; what was written since it began is copied back, see 'task list'"
+                          : "",
+                      "; a transient snapshot holds the older data, also where that is "
+                      "overwritten, until it is merged by itself, by 'volume ",
+                      metadata::NameOf(volume), " rebase' or by another move");
 }
 
 std::string DescribeDiscard(const metadata::State& state, const Volume& volume) {
@@ -126,6 +126,7 @@ void Admin::Update(const VolumeUpdateRequest& request, Done<ChangeAnswer> done) 
     command.mutable_update_volume()->set_now_seconds(clock_.WallSeconds());
   }
   NameRequest(request.request_id(), request, done.caller(), command);
+  metadata::Caller asker = done.caller();
   auto updated = [this, request, done = std::move(done)](
                      const absl::StatusOr<metadata::CommandResult>& result) mutable {
     if (!result.ok()) return done(result.status());
@@ -160,7 +161,7 @@ void Admin::Update(const VolumeUpdateRequest& request, Done<ChangeAnswer> done) 
     };
     AfterOperation(result->operation(), std::move(caller), std::move(over));
   };
-  leader_.Propose(std::move(command), std::move(updated));
+  ProposeOrAwaitMerge(std::move(command), std::move(asker), std::move(updated));
 }
 
 }  // namespace storpool::api

@@ -169,6 +169,7 @@ void Admin::Call(const VolumeCreateRequest& request, Done<VolumeCreateAnswer> do
   }
   command.mutable_create_volume()->set_now_seconds(clock_.WallSeconds());
   NameRequest(request.request_id(), request, done.caller(), command);
+  metadata::Caller asker = done.caller();
   auto created = [this, done = std::move(done)](absl::StatusOr<metadata::CommandResult> r) mutable {
     if (!r.ok()) return done(r.status());
     metadata::Caller caller = done.caller();
@@ -187,7 +188,7 @@ void Admin::Call(const VolumeCreateRequest& request, Done<VolumeCreateAnswer> do
     // A clone of a volume that is attached comes with its snapshot, or not at all.
     AfterOperation(r->operation(), std::move(caller), std::move(report));
   };
-  leader_.Propose(std::move(command), std::move(created));
+  ProposeOrAwaitMerge(std::move(command), std::move(asker), std::move(created));
 }
 
 void Admin::Call(const VolumeDeleteRequest& request, Done<ChangeAnswer> done) {

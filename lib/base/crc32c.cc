@@ -28,7 +28,7 @@ uint32_t Crc32c(std::span<const uint8_t> bytes, uint32_t start) {
 uint32_t ChecksumSeed(LineageId lineage, ChunkIndex chunk, uint32_t block, Version version) {
   const uint64_t lineage_raw = lineage.value();
   const uint32_t chunk_raw = chunk.value();
-  const uint64_t version_raw = version.raw();
+  const uint64_t version_raw = version.marked_raw();
   uint8_t identity[24];
   std::memcpy(identity, &lineage_raw, 8);
   std::memcpy(identity + 8, &chunk_raw, 4);

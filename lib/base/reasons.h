@@ -17,6 +17,7 @@ namespace reasons {
 inline constexpr char kNoSuchClient[] = "noSuchClient";
 inline constexpr char kTooManyAttachments[] = "tooManyAttachments";
 inline constexpr char kSmallerThanParent[] = "smallerThanParent";
+inline constexpr char kAwaitsMerge[] = "awaitsMerge";
 inline constexpr char kWrittenElsewhere[] = "writtenElsewhere";
 inline constexpr char kWriteLocked[] = "writeLocked";
 inline constexpr char kLeaseEnded[] = "leaseEnded";

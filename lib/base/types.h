@@ -67,26 +67,44 @@ class ChainId {
 
 // A version of a block: (epoch of the head that ordered it, sequence), compared as a pair
 // (design 5.1). Sequence counts from 1 in every epoch; the default, 0, is below every write.
+//
+// An entry's version also marks whether it is *inherited*: copied from a foreign parent by a merge
+// (design 9.15). Comparisons and raw() ignore the mark; it decides only in Replaces.
 class Version {
  public:
   constexpr Version() = default;
   constexpr Version(Epoch epoch, uint32_t sequence)
       : raw_(uint64_t{epoch.value()} << 32 | sequence) {}
+  // Of raw() or marked_raw().
   static constexpr Version FromRaw(uint64_t raw) {
     Version v;
     v.raw_ = raw;
     return v;
   }
-  constexpr uint64_t raw() const { return raw_; }
-  constexpr Epoch epoch() const { return Epoch(static_cast<uint32_t>(raw_ >> 32)); }
+  constexpr uint64_t raw() const { return raw_ & ~kInherited; }
+  // What an entry stores.
+  constexpr uint64_t marked_raw() const { return raw_; }
+  constexpr Epoch epoch() const { return Epoch(static_cast<uint32_t>(raw() >> 32)); }
   constexpr uint32_t sequence() const { return static_cast<uint32_t>(raw_); }
-  constexpr auto operator<=>(const Version&) const = default;
+  constexpr bool is_inherited() const { return (raw_ & kInherited) != 0; }
+  constexpr Version Marked(bool inherited) const {
+    return FromRaw(raw() | (inherited ? kInherited : 0));
+  }
+  // Of two entries for one block in one layer. Whatever was written is newer than the parent's
+  // data, however late that was copied.
+  constexpr bool Replaces(Version other) const {
+    return (raw_ ^ kInherited) > (other.raw_ ^ kInherited);
+  }
+  constexpr bool operator==(const Version& other) const { return raw() == other.raw(); }
+  constexpr auto operator<=>(const Version& other) const { return raw() <=> other.raw(); }
   template <class H>
   friend H AbslHashValue(H h, const Version& v) {
-    return H::combine(std::move(h), v.raw_);
+    return H::combine(std::move(h), v.raw());
   }
 
  private:
+  static constexpr uint64_t kInherited = uint64_t{1} << 63;
+
   uint64_t raw_ = 0;
 };
 

@@ -98,6 +98,7 @@ Entry NewEntry(const Ingress& op, EntryKind kind, BlockRange blocks) {
   Entry entry;
   entry.place = {op.request.lineage, op.request.chunk, op.request.layer, blocks};
   entry.kind = kind;
+  entry.version = Version().Marked(Inherits(op.request.op));
   entry.session = op.request.session;
   entry.answered_below = op.request.answered_below;
   entry.line_version = op.request.line_version;
@@ -207,6 +208,8 @@ std::vector<Entry> MakeWhole(ReplicaState& s, const Ingress& op) {
       break;
     case WriteOp::kFill:
     case WriteOp::kFillHole:
+    case WriteOp::kInherit:
+    case WriteOp::kInheritHole:
       WholeFill(s, op, entries);
       break;
   }
@@ -356,7 +359,7 @@ void RefuseWrites(ReplicaState& s, const model::Line& line, Instant now, Effects
     const wire::WriteRequest& r = s.ingress[i].request;
     const model::Layer* layer = line.Find(r.layer);
     const bool gone = line.dropped || layer == nullptr;
-    if (r.lineage != line.lineage || (!gone && !layer->sealed)) {
+    if (r.lineage != line.lineage || (!gone && (!layer->sealed || Inherits(r.op)))) {
       ++i;
       continue;
     }

@@ -38,7 +38,7 @@ bool IsWellFormed(const WriteRequest& r) {
 }
 
 // I9: a layer takes a write while it is the newest, or the one before it until the newest has
-// taken one; a snapshot takes none.
+// taken one; a snapshot takes none. Only the oldest inherits.
 Result CheckLayer(const ReplicaState& s, const WriteRequest& r, const model::Line& line) {
   if (line.dropped || line.layers.empty()) return Result::kGone;
   if (r.line_version > line.version) return Result::kStaleLine;
@@ -47,8 +47,8 @@ Result CheckLayer(const ReplicaState& s, const WriteRequest& r, const model::Lin
   }
   const model::Layer* layer = line.Find(r.layer);
   if (layer == nullptr) return Result::kGone;
-  if (layer->sealed) return Result::kStaleLine;
-  if (r.layer != line.newest().id && layer + 1 != &line.newest()) return Result::kStaleLine;
+  const bool is_open = !layer->sealed && (layer == &line.newest() || layer + 1 == &line.newest());
+  if (Inherits(r.op) ? layer != &line.layers.front() : !is_open) return Result::kStaleLine;
   // Also for the newest layer: an earlier head may have known a newer line than this one does.
   if (HasNewerLayer(s, r)) return Result::kStaleLine;
   const uint64_t end =
@@ -90,7 +90,7 @@ Result CheckRequest(const ReplicaState& s, const WriteRequest& r, const model::L
 
 bool HasNewerLayer(const ReplicaState& s, const WriteRequest& r) {
   const auto newest = s.newest_layer.find(r.lineage);
-  return newest != s.newest_layer.end() && newest->second > r.layer;
+  return !Inherits(r.op) && newest != s.newest_layer.end() && newest->second > r.layer;
 }
 
 void AnswerWriteWith(const ReplicaState& s, const WriteRequest& request, ClientRef client,
@@ -137,7 +137,8 @@ void OnWrite(ReplicaState& s, WriteRequest&& r, ClientRef client, const model::L
   const uint32_t foreign_blocks =
       MayHaveLostBlocks(s, r.lineage) ? kBlocksPerChunk : ForeignBlocks(line, r.chunk);
   const bool looks = IsFill(r.op) || r.expected || LooksForEntries(r, foreign_blocks);
-  const bool asks_layer = r.layer != line.newest().id && !s.newest_layer.contains(r.lineage);
+  const bool asks_layer =
+      !Inherits(r.op) && r.layer != line.newest().id && !s.newest_layer.contains(r.lineage);
   if (IsAligned(r) && !looks && !asks_layer && !OverlapsIngress(s, r, blocks) &&
       (bytes == 0 || (s.ingress.empty() && CreditAvailable(s) >= bytes))) {
     Order(s, EntryOf(std::move(r)), out);
@@ -160,8 +161,9 @@ void Order(ReplicaState& s, Entry&& entry, Effects& out) {
   SP_CHECK(s.opened() && s.is_head() && s.sequence < UINT32_MAX);
   const uint32_t left = UINT32_MAX - s.sequence;
   if (left <= kVersionsLate && left % kVersionsAsked == 0) out.Add(EpochEnds{s.epoch});
-  SP_CHECK(entry.place.layer >= s.newest_layer[entry.place.lineage]);  // I9
-  entry.version = s.NextVersion();
+  const bool inherits = entry.version.is_inherited();
+  SP_CHECK(inherits || entry.place.layer >= s.newest_layer[entry.place.lineage]);  // I9
+  entry.version = s.NextVersion().Marked(inherits);
   entry.arrival = Arrival::kPending;
   if (entry.kind == EntryKind::kData) s.spent_bytes += entry.payload.size();
   Accept(s, std::move(entry), out);
@@ -181,8 +183,10 @@ void Accept(ReplicaState& s, Entry&& entry, Effects& out) {
 }
 
 void AddPending(ReplicaState& s, const Entry& entry, uint64_t record) {
-  LayerId& newest = s.newest_layer[entry.place.lineage];
-  newest = std::max(newest, entry.place.layer);
+  if (!entry.version.is_inherited()) {
+    LayerId& newest = s.newest_layer[entry.place.lineage];
+    newest = std::max(newest, entry.place.layer);
+  }
   SP_CHECK(s.pending.empty() || s.pending.back().version < entry.version);  // 5.3c
   if (entry.number != 0) {
     SessionState& session = FindSession(s, entry.session);

@@ -228,6 +228,7 @@ struct LayerCounter {
     LayerId above, up_to;
     bool holes = false;  // count, too
     ChunkIndex end;
+    uint32_t stride = 1;                      // only chunks whose index is a multiple of it
     std::map<uint64_t, uint64_t> marks = {};  // a bit for each block, by strip of the volume
   };
   std::optional<Marking> marking;

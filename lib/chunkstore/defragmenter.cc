@@ -101,7 +101,7 @@ void Defragmenter::Enqueue(const ReadOp& op, LayerId layer, std::span<const uint
     std::memcpy(copy.payload.data() + copy.live.blocks.size() * kBlockBytes,
                 op.target + size_t{i} * kBlockBytes, kBlockBytes);
     copy.live.blocks.push_back(
-        {result.version.raw(), block,
+        {result.version.marked_raw(), block,
          result.checksum ^ ChecksumSeed(lineage, chunk, block, result.version)});
   }
   queued_bytes_ += copy.payload.size();

@@ -1,26 +1,25 @@
 #include "lib/chunkstore/index_lookups.h"
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <utility>
+#include <vector>
 
 namespace storpool::chunkstore {
 namespace {
 
-// The chunk that has the lineage's highest version in this chain.
-std::optional<ChunkKey> LastWrittenChunk(const ChunkTable& chunks, ChainId chain,
-                                         LineageId lineage) {
+// The lineage's chunks in this chain with their highest versions, the highest first.
+std::vector<std::pair<Version, ChunkKey>> ChunksByLastEntry(const ChunkTable& chunks, ChainId chain,
+                                                            LineageId lineage) {
   const ChunkTable::Keys& keys = chunks.Of(chain);
-  std::optional<ChunkKey> last;
-  Version highest;
+  std::vector<std::pair<Version, ChunkKey>> sorted;
   for (auto key = keys.lower_bound(ChunkKey{lineage, ChunkIndex()});
        key != keys.end() && key->lineage == lineage; ++key) {
-    const Chunk* chunk = chunks.Find(*key);
-    if (chunk == nullptr || chunk->highest < highest) continue;
-    highest = chunk->highest;
-    last = *key;
+    if (const Chunk* chunk = chunks.Find(*key)) sorted.emplace_back(chunk->highest, *key);
   }
-  return last;
+  std::ranges::sort(sorted, std::greater());
+  return sorted;
 }
 
 }  // namespace
@@ -50,18 +49,25 @@ Task IndexLookups::Run(Task lookup) {
   co_return status;
 }
 
-// Layers never decrease as versions increase (I9), so one chunk gives the answer.
+// Layers never decrease as versions increase (I9), so the chunk that was written last gives the
+// answer. Only inherited entries make it look at further ones.
 Task IndexLookups::RunFindLastLayer(ChainId chain, LineageId lineage,
                                     absl::AnyInvocable<void(LayerId)> done) {
   LayerId last;
-  const auto visit = [&last](const Patch& patch) {
+  Version written;
+  const auto visit = [&](const Patch& patch) {
     if (patch.mask != 0) last = std::max(last, LayerId(patch.key.layer));
+    for (const uint32_t block : BlocksOf(patch.mask)) {
+      const Version version = patch.entries[block].version();
+      if (version.Replaces(written)) written = version;
+    }
     return true;
   };
-  if (const auto key = LastWrittenChunk(core_.index.chunks(), chain, lineage)) {
-    if (core_.state.uncertain().Find(*key) != nullptr) last = LayerId(UINT32_MAX);
+  for (const auto& [highest, key] : ChunksByLastEntry(core_.index.chunks(), chain, lineage)) {
+    if (highest <= written) break;
+    if (core_.state.uncertain().Find(key) != nullptr) last = LayerId(UINT32_MAX);
     for (uint32_t strip = 0; strip < kStripsPerChunk; ++strip) {
-      SP_RETURN_CO(co_await WalkStrip(*key, strip, visit));
+      SP_RETURN_CO(co_await WalkStrip(key, strip, visit));
     }
   }
   if (MayAnswer()) done(last);

@@ -277,7 +277,7 @@ bool Inspector::SearchChunk(const Chunk& chunk, Index::Hold& hold, LiveBlocks* h
       const MovedRecord named{chunk.name.lineage.value(), chunk.name.chunk.value(),
                               patch.key.layer};
       hidden->pieces.push_back({named, hidden->blocks.size(), at});
-      hidden->blocks.push_back({entry.version().raw(), first + i, entry.crc()});
+      hidden->blocks.push_back({entry.version().marked_raw(), first + i, entry.crc()});
     }
     return !stopped;
   });

@@ -46,7 +46,7 @@ bool OverwriteWatch::Narrow(ChunkKey key, Index::Hold& hold) {
       std::clamp<uint64_t>(ReachableBlocks(*line, key.chunk), first, range->blocks.end()));
   const auto pass_newer = [&](const Patch& patch) {
     for (uint32_t i = first % kStripBlocks; i < kStripBlocks && first < end; ++i, ++first) {
-      if (!patch.Has(i) || patch.entries[i].version() <= range->up_to) break;
+      if (!patch.Has(i) || !patch.entries[i].version().Replaces(range->up_to.Marked(false))) break;
     }
     return false;
   };

@@ -146,7 +146,9 @@ void ChunkStoreImpl::CountLayers(LayerCounter* counter) const {
     if (counter->at_end) break;
     if (chunk->name.chunk != counter->next) counter->next_block = 0;
     counter->next = chunk->name.chunk;
-    if (std::ranges::binary_search(counter->chains, chunk->chain)) {
+    const uint32_t stride = counter->marking ? counter->marking->stride : 1;
+    if (counter->next.value() % stride == 0 &&
+        std::ranges::binary_search(counter->chains, chunk->chain)) {
       MarkUncertain(core_.state.uncertain(), chunk->name, counter);
       if (!CountChunk(index, *chunk, until_step, counting_, counter)) break;
     }

@@ -222,7 +222,7 @@ bool RestDefragmenter::Collect(const Chunk& chunk, uint32_t range, uint32_t laye
       if (entry.is_hole() || core_.log().FindUnderWay(entry.location()) != nullptr) continue;
       spread->extents.push_back(
           {entry.location(), nullptr, 1, static_cast<uint32_t>(blocks.size())});
-      blocks.push_back({entry.version().raw(), BlockOf(patch.key, i), entry.crc()});
+      blocks.push_back({entry.version().marked_raw(), BlockOf(patch.key, i), entry.crc()});
     }
     return false;
   };

@@ -227,7 +227,7 @@ bool SegmentWalk::FindLiveIn(MovedRecord named, BlockRange blocks, uint64_t at, 
   for (const uint32_t i : BlocksOf(found)) {
     named.layer = layers_[i];
     const IndexEntry& entry = patch_.entries[i];
-    AddLive(named, {entry.version().raw(), blocks.first + i - first, entry.crc()},
+    AddLive(named, {entry.version().marked_raw(), blocks.first + i - first, entry.crc()},
             at + uint64_t{i - first} * kBlockBytes, blocks_max);
   }
   return true;

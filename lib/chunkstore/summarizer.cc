@@ -24,7 +24,7 @@ void AddToPart(const Patch& patch, const model::LineView& line, ChunkSummary::Pa
     part->highest = std::max(part->highest, entry.version());
     if (entry.is_hole()) continue;
     const uint64_t name = Scramble(uint64_t{patch.key.layer} << 32 | i);
-    part->sum += Scramble(Scramble(name ^ entry.version().raw()) ^ entry.crc());
+    part->sum += Scramble(Scramble(name ^ entry.version().marked_raw()) ^ entry.crc());
   }
 }
 

@@ -228,6 +228,7 @@ class Client final : private control::MetadataLink::Handler,
   void Follow(const std::string& section);
   // Whether all that a volume of this lineage needs of the map is known; it is followed.
   bool FollowLines(LineageId lineage, LayerId layer);
+  bool FollowLines(LineageId lineage, const Ancestry& lines);
   void Subscribe(const std::set<std::string>& sections);
   void SendHeartbeat();
   void AddActivity(Heartbeat& heartbeat);  // client_figures.cc

@@ -76,12 +76,19 @@ void Client::StartFills() {
   for (auto& [volume, fill] : fills_in_order_) {
     const FillOrder& order = fill.order;
     const LineageId lineage(order.line().lineage());
-    if (fill.session != nullptr || fill.over || !FollowLines(lineage, LayerId())) continue;
+    if (fill.session != nullptr || fill.over) continue;
     VolumeIdentity identity;
+    if (order.merges()) {
+      identity.merge = {LineageId(order.base_lineage()), LayerId(order.base_layer())};
+    } else {
+      identity.base = LineageId(order.base_lineage());
+    }
+    const Ancestry lines = identity.merge ? AncestryOfMerge(directory_, lineage, *identity.merge)
+                                          : AncestryOf(directory_, lineage, LayerId());
+    if (!FollowLines(lineage, lines)) continue;
     identity.session = {volume, options_.id, Generation(order.generation())};
     identity.name = absl::StrCat("#", volume.value());
     identity.lineage = lineage;
-    identity.base = LineageId(order.base_lineage());
     fill.session = std::make_unique<FillSession>(context_, std::move(identity),
                                                  static_cast<VolumeEvents&>(*this), order.first(),
                                                  order.end(), [this, &fill] { SayFilled(fill); });

@@ -225,8 +225,11 @@ void Client::Subscribe(const std::set<std::string>& sections) {
 }
 
 bool Client::FollowLines(LineageId lineage, LayerId layer) {
+  return FollowLines(lineage, AncestryOf(directory_, lineage, layer));
+}
+
+bool Client::FollowLines(LineageId lineage, const Ancestry& lines) {
   Follow(absl::StrCat("line/", lineage.value()));
-  const Ancestry lines = AncestryOf(directory_, lineage, layer);
   for (const Ancestor& line : lines.lines) {
     Follow(absl::StrCat("line/", line.lineage.value()));
     Follow(absl::StrCat("table/", line.table.value()));

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "lib/base/size.h"
 #include "lib/health/disk_health.h"
 #include "lib/health/findings.h"
 #include "lib/health/volume_health.h"
@@ -13,6 +14,7 @@
 #include "lib/metadata/state/chains/placing.h"
 #include "lib/metadata/state/chains/recovery.h"
 #include "lib/metadata/state/cluster/hosts.h"
+#include "lib/metadata/state/volumes/merges.h"
 #include "lib/metadata/state/volumes/move_source.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 
@@ -92,6 +94,47 @@ void AddDiscardRemedy(const metadata::State& state, const Volume& volume, Findin
                 {"storpoolctl volume $0 cancelMove discardWrites yes", name}});
 }
 
+constexpr char kCannotMerge[] = " cannot be merged with its parents: ";
+
+// A merge for space only saves some; other copies are awaited.
+Finding::Severity SeverityOfWait(const metadata::ParentMerge& merge) {
+  return merge.reason() == metadata::ParentMerge::SPACE ? Finding::NOTE : Finding::WARNING;
+}
+
+void AddMergeWithoutRoom(const metadata::State& state,
+                         const metadata::MergePlanner::Candidate& merge, Findings& findings) {
+  const Volume* volume = metadata::UserOfLineage(state.records(), merge.merge.lineage());
+  const metadata::DiskRecord* disk = state.FindDisk(merge.short_disk);
+  if (volume == nullptr || disk == nullptr) return;
+  const std::string subject = metadata::Called(*volume);
+  findings
+      .Add(Finding::WARNING, "fill-waits", subject,
+           absl::StrCat(subject, kCannotMerge, "disk ", merge.short_disk,
+                        " has no room for the copy"))
+      .Because(
+          merge.basis.reason == metadata::ParentMerge::SPACE
+              ? absl::StrCat("the merge would free ", FormatSize(merge.amounts.freed_bytes),
+                             " of deleted snapshots")
+              : "its row of parents must be shortened before many more clones, reverts or moves")
+      .Because(absl::StrCat("it first copies ", FormatSize(merge.amounts.copied_bytes),
+                            ", and leaves a tenth of each disk free"))
+      .Until("there is room, or less to copy")
+      .RemedyByDisk(state, disk->disk().node(), GroupsOf(merge.short_disk, state))
+      .Remedy("delete or trim unneeded data", {"storpoolctl volume usedSpace"});
+}
+
+void AddRunningFill(const metadata::State& state, const metadata::FillRecord& fill,
+                    const std::string& subject, const std::string& ends, Findings& findings) {
+  findings
+      .Add(Finding::NOTE, "clone-fills", subject,
+           subject + (fill.returns() ? " is returning from a cancelled move"
+                                     : " is being made independent"))
+      .Because("it was rebased, or given another template; it can be used meanwhile")
+      .Until(ends)
+      .RemedyByLimit(state)
+      .Remedy("wait", {Do::WAIT, "storpoolctl --watch task list"});
+}
+
 void AddFill(const metadata::Leader& leader, const metadata::FillRecord& fill, const Volume& volume,
              VolumeHealths& healths, Findings& findings) {
   const metadata::State& state = leader.state();
@@ -99,12 +142,15 @@ void AddFill(const metadata::Leader& leader, const metadata::FillRecord& fill, c
   const std::string ends = absl::StrCat("all ", fill.end(), " chunks are copied from its parents; ",
                                         fill.next(), " are done");
   const bool moves = metadata::SourceOfMove(state.records(), volume).has_value();
+  const bool is_automatic = metadata::IsAutomaticMerge(fill);
   const auto waits = [&](const std::string& why) {
     return findings
-        .Add(Finding::WARNING, "fill-waits", subject,
-             absl::StrCat(
-                 subject,
-                 moves ? " cannot finish its move: " : " cannot be made independent: ", why))
+        .Add(SeverityOfWait(fill.merge()), "fill-waits", subject,
+             absl::StrCat(subject,
+                          is_automatic ? kCannotMerge
+                          : moves      ? " cannot finish its move: "
+                                       : " cannot be made independent: ",
+                          why))
         .Because(why)
         .Until(ends);
   };
@@ -149,15 +195,8 @@ void AddFill(const metadata::Leader& leader, const metadata::FillRecord& fill, c
       draft.Remedy("fix the cause; the copy is retried every 5 s");
     }
     AddDiscardRemedy(state, volume, draft);
-  } else {
-    findings
-        .Add(Finding::NOTE, "clone-fills", subject,
-             subject + (fill.returns() ? " is returning from a cancelled move"
-                                       : " is being made independent"))
-        .Because("it was rebased, or given another template; it can be used meanwhile")
-        .Until(ends)
-        .RemedyByLimit(state)
-        .Remedy("wait", {Do::WAIT, "storpoolctl --watch task list"});
+  } else if (!is_automatic) {
+    AddRunningFill(state, fill, subject, ends, findings);
   }
 }
 
@@ -206,6 +245,14 @@ Findings OfFills(const metadata::Leader& leader, Instant now) {
   for (const auto& [lineage, fill] : state.fills()) {
     const Volume* volume = state.FindVolume(fill.volume());
     if (!fill.done() && volume != nullptr) AddFill(leader, fill, *volume, healths, findings);
+  }
+  for (const auto& [lineage, merge] : state.merges()) {
+    const Volume* volume = metadata::UserOfLineage(state.records(), lineage);
+    if (volume == nullptr || metadata::IsMergeHeldUp(state.records(), lineage)) continue;
+    AddFill(leader, merge, *volume, healths, findings);
+  }
+  for (const auto& [lineage, candidate] : leader.merge_planner().candidates()) {
+    AddMergeWithoutRoom(state, candidate, findings);
   }
   return findings;
 }

@@ -14,15 +14,17 @@ constexpr int kOtherNumber = 2;
 bool IsOfDisk(const Task& task) { return task.kind() == kRecovery || task.kind() == kRelocator; }
 
 Json JsonOf(const Task& task) {
-  return {{"diskId", task.disk()},
-          {"transactionId", task.kind() == kRecovery ? kRecoveryNumber : kOtherNumber},
-          {"kind", task.kind()},
-          {"name", task.name()},
-          {"allObjects", task.all()},
-          {"completedObjects", task.completed()},
-          {"dispatchedObjects", 0},
-          {"unresolvedObjects", 0},
-          {"remainingBytes", task.bytes_left()}};
+  Json json = {{"diskId", task.disk()},
+               {"transactionId", task.kind() == kRecovery ? kRecoveryNumber : kOtherNumber},
+               {"kind", task.kind()},
+               {"name", task.name()},
+               {"allObjects", task.all()},
+               {"completedObjects", task.completed()},
+               {"dispatchedObjects", 0},
+               {"unresolvedObjects", 0},
+               {"remainingBytes", task.bytes_left()}};
+  if (!task.waits_for().empty()) json["waitsFor"] = task.waits_for();
+  return json;
 }
 
 Json TasksOfDisks(const TaskListAnswer& answer) {

@@ -69,5 +69,7 @@ inline constexpr uint32_t kHandoverLevel = 6;
 inline constexpr uint32_t kDefragmentationLevel = 6;
 // Disks keep large writes in cells, which need no garbage collection.
 inline constexpr uint32_t kCellsLevel = 6;
+// Parents are merged into the oldest layer of a line, by inherited entries.
+inline constexpr uint32_t kMergesLevel = 6;
 
 }  // namespace storpool::model

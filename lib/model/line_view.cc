@@ -120,7 +120,7 @@ bool LayerSearch::Take(LayerId stored, Version entry) {
   if (line.IsBeyond(stored) && !owner.removed) owner.layer = stored;
   if (owner.layer.value() == 0 || owner.layer > asked || owner.layer < floor) return false;
   if (byte >= owner.dead_from_bytes || owner.layer < found) return false;
-  if (owner.layer == found && entry <= version) return false;
+  if (owner.layer == found && !entry.Replaces(version)) return false;
   found = owner.layer;
   version = entry;
   bottom = BelowAllOf(found);

@@ -83,7 +83,7 @@ Duration ChangedBlocks::GoOn(Search& search) {
     counter.next = ChunkIndex(order.first_chunk());
     std::ranges::sort(counter.chains);
     counter.marking = {LayerId(order.above_layer()), LayerId(order.up_to_layer()), order.holes(),
-                       ChunkIndex(order.end_chunk())};
+                       ChunkIndex(order.end_chunk()), std::max(order.stride(), 1u)};
   }
   disk->store().CountLayers(&counter);
   if (!counter.at_end) return counter.waits ? kMarksWaitForPages : Duration();

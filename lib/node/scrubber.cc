@@ -86,7 +86,7 @@ void Scrubber::Save() {
     f.set_chunk(flaw.chunk.chunk.value());
     f.set_layer(flaw.layer.value());
     f.set_block(flaw.block);
-    f.set_version(flaw.version.raw());
+    f.set_version(flaw.version.marked_raw());
     f.set_location(flaw.location);
   }
   disk_.store().AppendNote(kScrubKey, note.SerializeAsString());

@@ -223,7 +223,8 @@ void Voter::Decide(const ScanOp& scan) {
 void Voter::Replace(const Entry* own, Entry winner) {
   const bool has_data = own != nullptr && own->kind == EntryKind::kData;
   if (!has_data && winner.kind != EntryKind::kData) return;
-  if (own != nullptr && (own->version > winner.version || HaveSameContent(*own, winner))) return;
+  if (own != nullptr && (own->version.Replaces(winner.version) || HaveSameContent(*own, winner)))
+    return;
   if (has_data ? !Save(*own) : !disk_.store().Reserve(kBlockBytes)) {
     obstacle_ = has_data ? "it cannot save more outvoted blocks" : "it is full";
     return;

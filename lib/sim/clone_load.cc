@@ -118,7 +118,8 @@ void CloneLoad::Create() {
   if (load_) Fail(verdict());
   load_.reset();
   name_ = absl::StrCat("c.", ++number_);
-  rounds_ = 1 + static_cast<int>(random_.Below(4));
+  rounds_ = 1 + static_cast<int>(random_.Below(grows_rows_ ? 2 : 4));
+  if (grows_rows_) own_.clear();
   NewWorkload(origin_.picture);
   VolumeCreateRequest request;
   request.set_name(name_);
@@ -130,7 +131,7 @@ void CloneLoad::Create() {
     counts_.made += there;
     return there;
   };
-  Begin(Step::kCreate, request, reached, Step::kAttach, Step::kNone, kTries);
+  Begin(Step::kCreate, request, reached, Step::kMade, Step::kNone, kTries);
 }
 
 void CloneLoad::Attach() {
@@ -162,6 +163,7 @@ void CloneLoad::Snapshot() {
   const auto reached = [this] {
     const bool there = metadata_.leader().state().FindVolume(own_.back().name, true).ok();
     if (there) ++counts_.snapshots;
+    if (there && grows_rows_) snapshots_.Adopt(own_.back());
     return there;
   };
   Begin(Step::kSnapshot, request, reached, Step::kDetach, Step::kDetach, kTries);
@@ -212,6 +214,7 @@ void CloneLoad::Move() {
 
 // The snapshots of its own, one after the other.
 void CloneLoad::Forget() {
+  if (grows_rows_) own_.clear();
   if (own_.empty()) return FindClone() != nullptr ? Delete() : Enter(Step::kNone);
   VolumeDeleteRequest request;
   request.set_name(own_.back().name);
@@ -258,15 +261,16 @@ void CloneLoad::Undelete() {
 }
 
 // It is one of the snapshots of the next clone, which is made of it.
-void CloneLoad::Freeze() {
+void CloneLoad::Freeze(const WriteLog::Picture& picture) {
   VolumeFreezeRequest request;
   request.set_name(name_);
   site_.log.Add("clones", absl::StrCat("freezes ", name_));
-  const auto reached = [this] {
+  const auto reached = [this, picture] {
     if (!metadata_.leader().state().FindVolume(name_, true).ok()) return false;
     ++counts_.frozen;
-    own_.push_back({name_, load_->whole()});
+    own_.push_back({name_, picture});
     frozen_ = own_.back();
+    if (grows_rows_) snapshots_.Adopt(own_.back());
     return true;
   };
   Begin(Step::kFreeze, request, reached, Step::kNone, Step::kForget, kTries);
@@ -294,14 +298,16 @@ void CloneLoad::Enter(Step step) {
   step_ = step;
   switch (step) {
     case Step::kNone:
-      next_ = site_.world.now() + MillisBetween(random_, 50, 2000);
+      next_ = site_.world.now() + MillisBetween(random_, 50, grows_rows_ ? 100 : 2000);
       return;
+    case Step::kMade:
+      return grows_rows_ && running_ && random_.OneIn(3, 4) ? Freeze(origin_.picture) : Attach();
     case Step::kAttach:
       return Attach();
     case Step::kWork:
       work_until_ = site_.world.now() + MillisBetween(random_, 300, 4000);
       load_->Run(true);
-      if (random_.OneIn(1, 3)) Promote();
+      if (random_.OneIn(1, grows_rows_ ? 8 : 3)) Promote();
       return;
     case Step::kDetach:
       return Detach();
@@ -324,7 +330,7 @@ void CloneLoad::Next() {
   if (uses_trash_ && random_.OneIn(1, 2)) return Trash();
   const uint64_t dice = random_.Below(10);
   if (--rounds_ <= 0) {
-    if (dice < 4 && load_->has_whole()) return Freeze();
+    if (dice < (grows_rows_ ? 9 : 4) && load_->has_whole()) return Freeze(load_->whole());
     return dice < 7 ? Forget() : Delete();
   }
   if (dice < 5) return Revert();

@@ -53,6 +53,13 @@ class CloneLoad {
   void Run(bool run) { running_ = run; }
   // From now on some clones are deleted and undeleted. The trash must be on.
   void UseTrash() { uses_trash_ = true; }
+  // From now on most clones are frozen and cloned again, many of them unwritten, and the load of
+  // snapshots reads and deletes their snapshots (design 9.15).
+  void GrowRows() { grows_rows_ = true; }
+  // Reads the clone that is left once more. It must be idle().
+  void ReadAgain() {
+    if (step_ == Step::kRest) step_ = Step::kDrain;
+  }
   // To be called between turns, every few milliseconds.
   void Act();
   // It does not run, and the last one was read whole.
@@ -66,6 +73,7 @@ class CloneLoad {
   enum class Step {
     kNone,    // there is no clone
     kCreate,  // of a snapshot
+    kMade,
     kAttach,
     kWork,      // under load, until work_until_
     kDrain,     // the last requests end
@@ -109,7 +117,7 @@ class CloneLoad {
   void Move();
   void Forget();
   void Delete();
-  void Freeze();
+  void Freeze(const WriteLog::Picture& picture);
   void Trash();
   void Undelete();
   void Promote();
@@ -128,6 +136,7 @@ class CloneLoad {
   Random random_;
   bool running_ = false;
   bool uses_trash_ = false;
+  bool grows_rows_ = false;
   Step step_ = Step::kNone;
   Instant next_;
   Instant work_until_;

@@ -58,6 +58,8 @@ constexpr auto kFeatureRows = [] {
       {kGroupsAcrossClients, "groups-across-clients", 55, "on two clients; groups made", {kGroups}},
       {kClones, "clones", 65, "clones are made and changed in every way; clones read",
        {kSnapshots}},
+      {kMerges, "merges", 60, "rows of clones grow, and lose their snapshots; KiB merged",
+       {kClones}},
       {kTrash, "trash", 80, "clones are deleted and undeleted; undeletions", {kClones}, kNewest},
       {kSplits, "splits", 50, "chain tables are split; splits", {}, kNewest},
       {kMoves, "moves", 65, "attached volumes move between templates; moves", {}, kNewest},

@@ -49,6 +49,7 @@ enum class Feature : uint8_t {
   kGroups,
   kGroupsAcrossClients,
   kClones,
+  kMerges,
   kTrash,
   kSplits,
   kMoves,

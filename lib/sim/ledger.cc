@@ -166,6 +166,7 @@ void Ledger::Appended(DiskId disk, ChainId chain, const Entry& entry, uint64_t p
   member.held[entry.version] = {IdentityOf(entry), position,   entry.place.lineage,
                                 entry.place.layer, entry.kind, member.store_committed};
   member.gone.erase(entry.version);
+  if (entry.version.is_inherited()) inherited_bytes_ += entry.payload.size();
   if (entry.number != 0) {
     Version& version = chains_[chain].requests[{entry.session, entry.number}];
     version = std::max(version, entry.version);
@@ -322,7 +323,7 @@ void Ledger::Extend(Chain& chain, ChainId id, const Member& member, Version up_t
     }
     chain.commits.insert(*it);
     LayerId& newest = chain.newest_layer[it->second.lineage];
-    if (it->second.layer < newest) {
+    if (it->second.layer < newest && !it->first.is_inherited()) {
       Violated(absl::StrCat("I9: chain ", ToString(id), " version ", ToString(it->first),
                             " was ordered in layer ", it->second.layer.value(), " after layer ",
                             newest.value()));

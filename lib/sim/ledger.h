@@ -50,6 +50,7 @@ class Ledger {
     defragmented_bytes_ += defragmented_bytes;
   }
   void ReusedCells(uint64_t cells) { cells_reused_ += cells; }
+  uint64_t inherited_bytes() const { return inherited_bytes_; }
   uint64_t cells_reused() const { return cells_reused_; }
   struct AtRest {
     uint64_t copied_bytes = 0, written_bytes = 0;
@@ -168,6 +169,7 @@ class Ledger {
   uint64_t cleaned_bytes_ = 0;
   uint64_t defragmented_bytes_ = 0;
   uint64_t cells_reused_ = 0;
+  uint64_t inherited_bytes_ = 0;
   absl::Status verdict_;
 };
 

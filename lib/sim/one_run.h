@@ -47,6 +47,7 @@ class OneRun {
   void LookAtWaits();
   void AttachAgain();
   absl::Status ReadClone();
+  absl::Status ReadAfterMerges();
   absl::Status ReadSnapshots();
   absl::Status AwaitMoves();
   absl::Status AwaitDefragmentation();

@@ -64,6 +64,7 @@ absl::Status OneRun::Steps() {
   }
   for (Workload* load : cluster_.loads()) load->Run(true);
   if (SnapshotLoad* snapshots = cluster_.snapshots()) snapshots->Run(true);
+  if (Has(kMerges)) cluster_.clones()->GrowRows();
   if (CloneLoad* clones = cluster_.clones()) clones->Run(true);
   if (Has(kRestrictedHosts)) SP_RETURN_IF_ERROR(restrictions_.Start());
   if (Has(kRecurringStalls)) {

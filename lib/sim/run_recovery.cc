@@ -6,6 +6,7 @@
 #include "lib/model/cluster_level.h"
 #include "lib/sim/admin_commands.h"
 #include "lib/sim/incident.h"
+#include "lib/sim/merge_check.h"
 #include "lib/sim/one_run.h"
 #include "lib/sim/projects.h"
 
@@ -104,6 +105,16 @@ absl::Status OneRun::ReadSnapshots() {
   return snapshots->verdict();
 }
 
+absl::Status OneRun::ReadAfterMerges() {
+  SP_RETURN_IF_ERROR(AwaitThat(cluster_, "metadata has a leader", [] { return true; }));
+  if (cluster_.metadata().leader().state().cluster_level() < model::kMergesLevel) return {};
+  SP_RETURN_IF_ERROR(AwaitMerges(cluster_, kHealTime));
+  if (cluster_.clones() == nullptr) return {};
+  cluster_.clones()->ReadAgain();
+  SP_RETURN_IF_ERROR(ReadClone());
+  return ReadSnapshots();
+}
+
 // One that was interrupted is finished or aborted; until then its volume is busy. Then its copy
 // ends, too.
 absl::Status OneRun::AwaitMoves() {
@@ -170,6 +181,7 @@ absl::Status OneRun::AtRest() {
   SP_RETURN_IF_ERROR(AwaitMoves());
   SP_RETURN_IF_ERROR(ReadClone());
   SP_RETURN_IF_ERROR(ReadSnapshots());
+  SP_RETURN_IF_ERROR(ReadAfterMerges());
   if (Has(kTrash)) SP_RETURN_IF_ERROR(SetTrashRetention(0));
   if (Has(kAged)) {
     SP_RETURN_IF_ERROR(Verdicts());

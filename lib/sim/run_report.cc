@@ -44,6 +44,7 @@ void OneRun::CountWork(RunCounts& counts) {
   work[kScrubs] = cluster_.site().ledger.scrub_steps();
   work[kSnapshots] = counts.snapshots.checked;
   work[kGroups] = work[kGroupsAcrossClients] = counts.snapshots.made;
+  work[kMerges] = cluster_.site().ledger.inherited_bytes() >> 10;
   work[kClones] = counts.clones.read_whole;
   work[kTiers] = work[kMoves];
   work[kDirectReads] = work[kWriteLocks] = cluster_.site().traffic.direct_reads;

@@ -51,6 +51,12 @@ std::optional<SnapshotLoad::Known> SnapshotLoad::PickKnown(Random& random) const
   return Known{one.name, one.picture};
 }
 
+void SnapshotLoad::Adopt(const Known& snapshot) {
+  Taken& taken = taken_.emplace_front();  // The last one is the last that was asked for.
+  taken.ones.push_back({snapshot.name, 0, /*known=*/true, snapshot.picture});
+  taken.is_there = taken.is_adopted = true;
+}
+
 bool SnapshotLoad::SomeMemberIsAway() const {
   for (const auto& [raw, record] : metadata_.leader().state().chains()) {
     const ChainConfig& named = record.config().named();
@@ -242,6 +248,7 @@ void SnapshotLoad::Compare(Taken& taken, One& one) {
                                             before == one.picture.end() ? 0 : before->second)));
     }
   }
+  if (taken.is_adopted) return;
   Moments moments{.after = taken.asked, .before = taken.there};
   for (size_t i = taken.removed; i < taken.ones.size(); ++i) {
     const One& other = taken.ones[i];

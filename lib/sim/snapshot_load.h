@@ -65,6 +65,8 @@ class SnapshotLoad {
     WriteLog::Picture picture;
   };
   std::optional<Known> PickKnown(Random& random) const;
+  // Another load's snapshot, to be read and deleted like the own ones.
+  void Adopt(const Known& snapshot);
   // To be called between turns, every few milliseconds.
   void Act();
 
@@ -90,6 +92,7 @@ class SnapshotLoad {
     std::shared_ptr<ApiAnswer> remove;
     Instant patience;  // until an unknown one is taken for refused
     bool is_there = false;
+    bool is_adopted = false;
     size_t removed = 0;  // of ones
   };
   struct Check {

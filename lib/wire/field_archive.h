@@ -88,6 +88,8 @@ class FieldWriter {
       return static_cast<uint8_t>(value);
     } else if constexpr (std::is_integral_v<T>) {
       return value;
+    } else if constexpr (requires { value.marked_raw(); }) {
+      return value.marked_raw();
     } else if constexpr (requires { value.raw(); }) {
       return value.raw();
     } else {

@@ -49,7 +49,7 @@ void Fields(A& a, M& m) {
   a.Slot(h.line_version, m.line_version);
   SessionFields(a, m.session);
   a(m.answered_below), a(m.attempt);
-  a.Enum(m.op, WriteOp::kWrite, WriteOp::kFillHole);
+  a.Enum(m.op, WriteOp::kWrite, WriteOp::kInheritHole);
   a(m.lineage), a(m.chunk), a(m.layer), a(m.first_sector), a(m.sectors);
   constexpr uint32_t kSectors = kBlocksPerChunk * kSectorsPerBlock;
   if (m.sectors == 0 || m.sectors > kSectors || m.first_sector > kSectors - m.sectors) a.Fail();

@@ -38,10 +38,20 @@ enum class WriteOp : uint8_t {
   kHole = 2,      // trim or write zeroes; sectors at unaligned edges are zeroed by the head
   kFill = 3,      // takes effect only where the lineage has no entry (design 9.4)
   kFillHole = 4,  // likewise, but leaves holes; from feature level 5
+  // The same for the oldest layer, sealed or not, with inherited entries (9.15); from level 6.
+  kInherit = 5,
+  kInheritHole = 6,
 };
 
-constexpr bool IsFill(WriteOp op) { return op == WriteOp::kFill || op == WriteOp::kFillHole; }
-constexpr bool HasPayload(WriteOp op) { return op == WriteOp::kWrite || op == WriteOp::kFill; }
+constexpr bool Inherits(WriteOp op) {
+  return op == WriteOp::kInherit || op == WriteOp::kInheritHole;
+}
+constexpr bool IsFill(WriteOp op) {
+  return op == WriteOp::kFill || op == WriteOp::kFillHole || Inherits(op);
+}
+constexpr bool HasPayload(WriteOp op) {
+  return op == WriteOp::kWrite || op == WriteOp::kFill || op == WriteOp::kInherit;
+}
 
 // Why a request was not done. The client decides by it: retry, fetch the config, give up.
 enum class Result : uint8_t {

@@ -409,6 +409,15 @@ std::vector<Canary> Canaries() {
        WithStore<SplitsWithoutPending>(),
        {kSplits}},
       {"MovesEndEarly", "I4", MovesEndEarly(), {kMoves}},
+      {"MergesDropBlocks",
+       "I4|9.3",
+       Changing<wire::WriteRequest>([](auto& m) {
+         if (m.op != wire::WriteOp::kInherit || m.sectors > kSectorsPerBlock * 8) return;
+         m.op = wire::WriteOp::kInheritHole;
+         m.payload = Buffer();
+         m.checksums = Checksums();
+       }),
+       {kMerges}},
       {"FreesWithoutRecord", "4.7", WithStore<FreesWithoutRecord>(), {kMoves}},
       {"SecretIsOnlyClaimed", "rotation", SecretIsOnlyClaimed(), {kRotation}},
       {"WritesDoNotRaiseK",

@@ -189,7 +189,7 @@ TEST_F(ContainersTest, ALongRowOfClonesFreesItself) {
     cluster.Run(Duration::Seconds(1));
     longest = std::max(longest, cluster.state().Ancestors(Get(parent).lineage()).size());
   }
-  EXPECT_EQ(longest, kForeignParentsMax / 2 - 1);
+  EXPECT_EQ(longest, 9u);
 }
 
 }  // namespace

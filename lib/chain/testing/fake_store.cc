@@ -34,7 +34,7 @@ void StoreContent::Put(const Entry& entry) {
         {entry.place.lineage, entry.place.chunk, entry.place.layer, entry.place.blocks.first + i});
     if (!key) continue;
     StoredBlock& block = index[*key];
-    if (block.version > entry.version) continue;  // the higher version stays
+    if (block.version != Version() && block.version.Replaces(entry.version)) continue;
     block = {.version = entry.version, .kind = entry.kind, .checksum = 0, .payload = {}};
     if (entry.kind != EntryKind::kData) continue;
     block.checksum = entry.checksums[i];
@@ -60,7 +60,7 @@ void StoreContent::HandOver(std::shared_ptr<const model::LineView> by) {
     const std::optional<BlockKey> owner = Owner(key);
     if (!owner) continue;
     StoredBlock& kept = index[*owner];
-    if (kept.version < block.version) kept = block;
+    if (kept.version == Version() || block.version.Replaces(kept.version)) kept = block;
   }
 }
 
@@ -120,7 +120,7 @@ bool StoreContent::Has(Version version, const Place& place) const {
     const std::optional<BlockKey> key = Owner({place.lineage, place.chunk, place.layer, b});
     if (!key) continue;
     const auto it = index.find(*key);
-    if (it == index.end() || it->second.version < version) return false;
+    if (it == index.end() || version.Replaces(it->second.version)) return false;
   }
   return true;
 }

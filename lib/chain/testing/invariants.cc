@@ -74,12 +74,14 @@ void Invariants::OnOrdered(const Entry& entry) {
   }
   // What a level-out has voided was ordered by nobody.
   LayerId& newest = newest_layer_[entry.place.lineage];
-  const bool older = entry.place.layer < newest &&
-                     std::any_of(ordered_.begin(), ordered_.end(), [&](const auto& other) {
-                       return other.second.place.lineage == entry.place.lineage &&
-                              other.second.place.layer > entry.place.layer &&
-                              other.second.kind != EntryKind::kEmpty && !IsVoided(other.first);
-                     });
+  const bool older = !entry.version.is_inherited() && entry.place.layer < newest &&
+                     std::any_of(
+                         ordered_.begin(), ordered_.end(),
+                         [&](const auto& other) {
+                           return other.second.place.lineage == entry.place.lineage &&
+                                  other.second.place.layer > entry.place.layer &&
+                                  other.second.kind != EntryKind::kEmpty && !IsVoided(other.first);
+                         });
   if (older) Violated("I9: " + ToString(entry.version) + " is ordered in an older layer");
   newest = std::max(newest, entry.place.layer);
   if (entry.number == 0 || IsVoided(entry.version)) return;  // voided: by a head left behind

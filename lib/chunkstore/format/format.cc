@@ -37,7 +37,7 @@ bool TakeText(std::span<const uint8_t>* bytes, size_t count, std::string_view* o
   return true;
 }
 
-bool IsVersion(uint64_t raw) { return raw >> 32 <= kEpochMax; }
+bool IsVersion(uint64_t raw) { return Version::FromRaw(raw).raw() >> 32 <= kEpochMax; }
 
 bool IsStrip(uint64_t strip) { return strip / kStripsPerChunk < kSerialMax; }
 bool IsTableSize(uint32_t pages) { return pages >= 2 && pages <= kTablePagesMax; }

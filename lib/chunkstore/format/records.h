@@ -126,18 +126,23 @@ static_assert(sizeof(MovedRecord) == 24);
 struct IndexEntry {
   static constexpr uint64_t kHole = (uint64_t{1} << 40) - 1;
 
+  // No device has this bit in a location. It is flipped in an inherited entry.
+  static constexpr uint64_t kInherited = uint64_t{1} << 39;
+
   uint64_t low = 0;   // location: 40 bits, epoch: 24
   uint64_t high = 0;  // sequence: 32 bits, seeded checksum: 32
 
   static IndexEntry Make(Version version, uint64_t location, uint32_t crc) {
-    return {location | uint64_t{version.epoch().value()} << 40,
+    const uint64_t mark = version.is_inherited() ? kInherited : 0;
+    return {(location ^ mark) | uint64_t{version.epoch().value()} << 40,
             version.sequence() | uint64_t{crc} << 32};
   }
   Version version() const {
-    return Version(Epoch(static_cast<uint32_t>(low >> 40)), static_cast<uint32_t>(high));
+    return Version(Epoch(static_cast<uint32_t>(low >> 40)), static_cast<uint32_t>(high))
+        .Marked(((low & kInherited) != 0) != is_hole());
   }
-  uint64_t location() const { return low & kHole; }
-  bool is_hole() const { return location() == kHole; }
+  uint64_t location() const { return is_hole() ? kHole : low & (kInherited - 1); }
+  bool is_hole() const { return ((low | kInherited) & kHole) == kHole; }
   uint32_t crc() const { return static_cast<uint32_t>(high >> 32); }
   bool operator==(const IndexEntry&) const = default;
 };

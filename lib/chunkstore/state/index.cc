@@ -15,7 +15,7 @@ ChunkKey ChunkOf(const BacklogRow& row) { return {LineageId(row.lineage), ChunkI
 
 void Overlay(const BacklogRow& row, BlockMask wanted, Patch& patch) {
   for (const uint32_t block : BlocksOf(row.mask & wanted)) {
-    if (!patch.Has(block) || patch.entries[block].version() <= row.entry.version()) {
+    if (!patch.Has(block) || !patch.entries[block].version().Replaces(row.entry.version())) {
       patch.entries[block] = row.entry;
     }
   }
@@ -117,7 +117,7 @@ void Index::Compare(Chunk* chunk, const Patch& old, Patch& patch, Tie tie) {
   for (const uint32_t block : BlocksOf(patch.mask)) {
     const IndexEntry& entry = patch.entries[block];
     const IndexEntry* before = old.Has(block) ? &old.entries[block] : nullptr;
-    if (before != nullptr && (before->version() > entry.version() || *before == entry ||
+    if (before != nullptr && (before->version().Replaces(entry.version()) || *before == entry ||
                               (before->version() == entry.version() && tie == Tie::kOldStays))) {
       patch.mask &= ~MaskOf(block);
       continue;

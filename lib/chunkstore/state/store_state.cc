@@ -37,7 +37,7 @@ ChunkKey KeyOf(const Place& place) { return {place.lineage, place.chunk}; }
 EntryRecord ToRecord(ChainId chain, const Entry& entry) {
   EntryRecord e;
   e.lineage = entry.place.lineage.value();
-  e.version = entry.version.raw();
+  e.version = entry.version.marked_raw();
   e.volume = entry.session.volume.value();
   e.number = entry.number;
   e.answered_below = entry.answered_below;

@@ -10,12 +10,14 @@ BlockRange HullOf(BlockRange a, BlockRange b) {
   return {first, std::max(a.end(), b.end()) - first};
 }
 
-// Versions grow along a line of layers (I9), so no lost entry can hide a newer one.
+// Versions grow along a line of layers (I9), so no lost entry can hide a newer one. It can hide an
+// inherited one.
 void UncertainRanges::FailResults(const ChunkKey& chunk, BlockRange blocks,
                                   std::span<BlockResult> results) const {
   const Range* range = Find(chunk);
   for (uint32_t i = 0; range != nullptr && i < blocks.count; ++i) {
-    if (range->blocks.Contains(blocks.first + i) && results[i].version <= range->up_to) {
+    if (range->blocks.Contains(blocks.first + i) &&
+        !results[i].version.Replaces(range->up_to.Marked(false))) {
       results[i] = {BlockResult::State::kDamaged, LayerId(), Version()};
     }
   }

@@ -39,6 +39,14 @@ struct Ancestry {
   bool operator==(const Ancestry&) const = default;
 };
 
+// A merge (design 9.15) reads a line's oldest layer, and every ancestor of it. Its base is one of
+// them even if a newer layer of the same line is.
+struct MergeBase {
+  LineageId lineage;  // none: no ancestor stays
+  LayerId layer;
+};
+Ancestry AncestryOfMerge(const directory::Directory& directory, LineageId lineage, MergeBase base);
+
 // `layer`: of a snapshot, the one that is read; LayerId(): the newest.
 Ancestry AncestryOf(const directory::Directory& directory, LineageId lineage, LayerId layer);
 

@@ -41,6 +41,8 @@ void Volume::BeginSession() {
 Volume::~Volume() { context_.reactor.Unschedule(this); }
 
 Ancestry Volume::KnownAncestry() const {
+  if (identity_.merge)
+    return AncestryOfMerge(context_.directory, identity_.lineage, *identity_.merge);
   return AncestryOf(context_.directory, identity_.lineage, identity_.snapshot);
 }
 
@@ -211,6 +213,10 @@ void Volume::OnMap() {
 // Once the line shows the layer that is written as sealed, or no more, its snapshot is complete
 // (S6) without this session, which goes on in the one that came after it.
 void Volume::TakeWriteLayer() {
+  if (identity_.merge) {
+    write_layer_ = own().layer;
+    return;
+  }
   const model::Line* line = context_.directory.FindLine(identity_.lineage);
   for (const model::Layer& layer : line->layers) {
     if (layer.id < write_layer_ || layer.sealed) continue;

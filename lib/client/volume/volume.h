@@ -66,6 +66,7 @@ struct VolumeIdentity {
   LayerId layer;     // that is written until Hold says otherwise; LayerId(): the newest
   // Of a fill for a cancelled move: the ancestor that stays (9.14).
   LineageId base;
+  std::optional<MergeBase> merge;  // of a fill that merges parents (9.15)
   // S2: nothing is sent to these chains in a lower epoch.
   absl::btree_map<ChainId, Epoch> floors;
   uint32_t position = 0;          // among the attachments of this client

@@ -44,9 +44,10 @@ bool StatesOnly(const Request& request) {
          (request.kind == RequestKind::kBase && request.level == 0);
 }
 
-wire::WriteOp OpOf(const Request& write) {
+wire::WriteOp OpOf(const Request& write, bool merges) {
   if (write.kind == RequestKind::kHole) return wire::WriteOp::kHole;
   if (write.kind != RequestKind::kFill) return wire::WriteOp::kWrite;
+  if (merges) return write.payload.empty() ? wire::WriteOp::kInheritHole : wire::WriteOp::kInherit;
   return write.payload.empty() ? wire::WriteOp::kFillHole : wire::WriteOp::kFill;
 }
 
@@ -178,7 +179,7 @@ void Volume::Transmit(Request& request) {
     m.answered_below = request.chain->answered_below();
     m.attempt = request.tries;
     m.line_version = own().version;
-    m.op = OpOf(request);
+    m.op = OpOf(request, identity_.merge.has_value());
     m.lineage = identity_.lineage;
     m.chunk = part.chunk;
     m.layer = write_layer_;
@@ -216,7 +217,7 @@ wire::ReadRequest Volume::ReadRequestOf(const Request& read) const {
   m.lineage = line.lineage;
   m.chunk = read.part.chunk;
   // What the volume holds now is for the tail to say: the newest layer may not be known here yet.
-  const bool newest = read.level == 0 && identity_.snapshot == LayerId();
+  const bool newest = read.level == 0 && identity_.snapshot == LayerId() && !identity_.merge;
   m.layer = newest ? LayerId() : line.layer;
   m.blocks = read.part.blocks();
   m.states_only = StatesOnly(read) || read.seeding == Request::Seeding::kNow;

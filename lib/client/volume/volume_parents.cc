@@ -37,8 +37,11 @@ ParentRead& Volume::ParentsOf(Request* own) {
 
 // 0 if there is no base.
 size_t Volume::BaseLevel() const {
-  if (identity_.base == LineageId()) return 0;
-  const auto base = std::ranges::find(lines_.lines, identity_.base, &Ancestor::lineage);
+  const LineageId lineage = identity_.merge ? identity_.merge->lineage : identity_.base;
+  if (lineage == LineageId()) return 0;
+  const auto base = std::ranges::find_if(lines_.lines, [&](const Ancestor& line) {
+    return line.lineage == lineage && (!identity_.merge || line.layer == identity_.merge->layer);
+  });
   if (base != lines_.lines.end()) return static_cast<size_t>(base - lines_.lines.begin());
   return lines_.complete() ? 0 : lines_.lines.size() + 1;
 }

@@ -181,7 +181,10 @@ void Leader::Tick() {
   membership_.Tick(now);
   automatic_recovery_.Tick(now);
   policy_steps_.Tick(now);
-  if (rollback_guard_.halted_by() == nullptr) volume_moves_.Tick(now);
+  if (rollback_guard_.halted_by() == nullptr) {
+    volume_moves_.Tick(now);
+    merge_planner_.Tick(now);
+  }
   security_orders_.Tick(now);
   reader_orders_.Tick();
   restricted_peers_.Tick();

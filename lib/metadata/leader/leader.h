@@ -61,6 +61,7 @@
 #include "lib/metadata/leader/volumes/expiry.h"
 #include "lib/metadata/leader/volumes/fills.h"
 #include "lib/metadata/leader/volumes/line_orders.h"
+#include "lib/metadata/leader/volumes/merge_planner.h"
 #include "lib/metadata/leader/volumes/session_moves.h"
 #include "lib/metadata/leader/volumes/snapshots.h"
 #include "lib/metadata/leader/volumes/sole_writers.h"
@@ -111,6 +112,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   absl::StatusOr<uint64_t> OrderScrub(const Disk& disk, const ScrubOrder& wanted);
 
   ChangedBlockQueries& changed_block_queries() { return changed_block_queries_; }
+  MergeGauge& merge_gauge() { return merge_gauge_; }
   DriveOrders& drive_orders() { return drive_orders_; }
   HostOrders& host_orders() { return host_orders_; }
   ReportOrders& report_orders() { return report_orders_; }
@@ -141,6 +143,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   const Proposals& proposals() const { return proposals_; }
   const RestrictedPeers& restricted_hosts() const { return restricted_peers_; }
   const Fills& fills() const { return fills_; }
+  const MergePlanner& merge_planner() const { return merge_planner_; }
   const TrashPurger& trash_purger() const { return trash_purger_; }
   const env::Starvation& starvation() const { return starvation_; }
 
@@ -219,6 +222,8 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   Fills fills_{context_};
   SpaceQuestions space_questions_{context_};
   ChangedBlockQueries changed_block_queries_{context_};
+  MergeGauge merge_gauge_{context_, changed_block_queries_};
+  MergePlanner merge_planner_{context_, merge_gauge_};
   Expiry expiry_{context_};
   TrashPurger trash_purger_{context_, expiry_, line_orders_.progress(), space_questions_};
   Controllers controllers_{context_};

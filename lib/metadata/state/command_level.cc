@@ -37,6 +37,8 @@ uint32_t LevelOfKind(const Command& command) {
       return model::kProjectsLevel;
     case Command::kChangeRestriction:
       return model::kRestrictedHostsLevel;
+    case Command::kBeginMerge:
+      return model::kMergesLevel;
     case Command::kAcceptRisk:
       return model::kAcceptedRisksLevel;
     case Command::kUpdateHistory:
@@ -107,6 +109,7 @@ uint32_t LevelOfFields(const Command& command) {
   needs(model::kCancelMoveLevel, update.cancel_move() || update.discard_writes() ||
                                      command.update_volume().now_seconds() != 0 ||
                                      command.retire_layers().durable() != 0);
+  needs(model::kMergesLevel, command.fill_changed().merged_lineage() != 0);
   needs(model::kIscsiLevel, command.reassign().for_iscsi());
   needs(model::kContainersLevel, attach.exclusive());
   needs(kManyDrivesLevel,

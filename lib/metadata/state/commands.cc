@@ -68,6 +68,8 @@ absl::Status ApplyToVolumes(Records& r, const Command& command, Outcome& out) {
       return Apply(r, command.revert_volume(), out);
     case Command::kRebaseVolume:
       return Apply(r, command.rebase_volume(), out);
+    case Command::kBeginMerge:
+      return Apply(r, command.begin_merge(), out);
     case Command::kFillChanged:
       return Apply(r, command.fill_changed(), out);
     case Command::kRetireLayers:

@@ -117,6 +117,7 @@ absl::Status Apply(Records& r, const RetireLayers& c, Outcome& out);
 absl::Status Apply(Records& r, const RevertVolume& c, Outcome& out);
 absl::Status Apply(Records& r, const RebaseVolume& c, Outcome& out);
 absl::Status Apply(Records& r, const FillChanged& c, Outcome& out);
+absl::Status Apply(Records& r, const BeginMerge& c, Outcome& out);
 
 // apply_iscsi.cc
 absl::Status Apply(Records& r, const IscsiChangeRequest& c, Outcome& out);

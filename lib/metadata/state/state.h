@@ -70,6 +70,7 @@ class State {
   const auto& removed_layers() const { return records_.removed.all(); }
   const auto& operations() const { return records_.operations.all(); }
   const auto& fills() const { return records_.fills.all(); }
+  const auto& merges() const { return records_.merges.all(); }
   const auto& buckets() const { return records_.buckets.all(); }
   const auto& attachments() const { return records_.attachments.all(); }
   const auto& fences() const { return records_.fences.all(); }

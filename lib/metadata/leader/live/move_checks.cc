@@ -92,6 +92,26 @@ uint32_t DiskOfTableAmong(const State& state, uint32_t table, const std::set<uin
   return found == holders.end() ? 0 : *found;
 }
 
+uint32_t DiskShortForMerge(const State& state, const LiveView& live, uint32_t table,
+                           uint64_t copied_bytes) {
+  const std::vector<uint32_t> chains = state.ChainsOfTable(table);
+  std::map<uint32_t, uint64_t> needed_bytes;
+  for (const uint32_t chain : chains) {
+    for (const uint32_t disk : state.FindChain(chain)->desired()) {
+      needed_bytes[disk] += copied_bytes / chains.size();
+    }
+  }
+  for (const auto& [disk, room] : RoomsAsPlanned(state, live)) {
+    const auto needed = needed_bytes.find(disk);
+    if (needed == needed_bytes.end() || room.usable_bytes() == 0) continue;
+    const uint64_t margin = room.usable_bytes() / 100 * kPercentLeftByCopies;
+    const bool purges =
+        !state.records().trash.empty() && room.free_bytes() < needed->second + 2 * margin;
+    if (purges || BytesForCopies(room) < needed->second + margin) return disk;
+  }
+  return 0;
+}
+
 absl::Status CheckMove(const State& state, const LiveView& live, const VolumeUpdateRequest& update,
                        const Volume& volume) {
   const Records& r = state.records();

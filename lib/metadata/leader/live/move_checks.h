@@ -21,6 +21,11 @@ std::set<uint32_t> DisksShortOfSpace(const State& state, const LiveView& live);
 // One of `disks` that holds chains of the table, or is to; 0 if there is none.
 uint32_t DiskOfTableAmong(const State& state, uint32_t table, const std::set<uint32_t>& disks);
 
+// A disk of the table on which a merge that copies so much would come near to cancelling a move or
+// purging the trash; 0 if there is none.
+uint32_t DiskShortForMerge(const State& state, const LiveView& live, uint32_t table,
+                           uint64_t copied_bytes);
+
 // OK also if the request moves nothing, or fails for another reason.
 absl::Status CheckMove(const State& state, const LiveView& live, const VolumeUpdateRequest& update,
                        const Volume& volume);

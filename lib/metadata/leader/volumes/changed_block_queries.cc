@@ -23,7 +23,8 @@ absl::Status ChangedBlockQueries::Send(const MarksOrder& order, Question& questi
   const Line& line = *state.FindLine(order.lineage());
   const std::vector<uint32_t> table = state.ChainsOfTable(line.table());
   std::set<uint32_t> chains;
-  for (uint32_t chunk = order.first_chunk(); chunk < order.end_chunk(); ++chunk) {
+  for (uint32_t chunk = order.first_chunk();
+       chunk < order.end_chunk() && chains.size() < table.size(); ++chunk) {
     chains.insert(table[placement::Locate(LineageId(order.lineage()), ChunkIndex(chunk),
                                           static_cast<uint32_t>(table.size()))]);
   }

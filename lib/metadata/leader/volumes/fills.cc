@@ -10,6 +10,7 @@
 #include "lib/metadata/state/cluster/sites.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/volumes/lines.h"
+#include "lib/metadata/state/volumes/merges.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 
 namespace storpool::metadata {
@@ -18,13 +19,17 @@ namespace {
 constexpr uint32_t kFillStep = 64;  // chunks between two notes in the log
 // After an error, before another session tries again: the client waits as long by itself.
 constexpr Duration kFillRest = Duration::Seconds(5);
+constexpr uint64_t kSecondsToFillDiskMin = 200;
 
 // Those that serve what the fill reads and writes.
 std::set<uint32_t> NodesOfFill(const State& state, const FillRecord& fill) {
   std::set<uint32_t> nodes;
-  const Volume* volume = state.FindVolume(fill.volume());
-  if (volume == nullptr) return nodes;
-  for (const uint32_t table : TablesRead(state.records(), *volume)) {
+  std::set<uint32_t> tables;
+  for (const uint64_t lineage :
+       LineagesRead(state.records(), fill.lineage(), fill.has_merge() ? 0 : UINT32_MAX)) {
+    tables.insert(state.FindLine(lineage)->table());
+  }
+  for (const uint32_t table : tables) {
     for (const uint32_t chain : state.ChainsOfTable(table)) {
       for (const ChainMember& member : state.FindChain(chain)->config().named().members()) {
         const DiskRecord* disk = state.FindDisk(member.disk());
@@ -43,6 +48,10 @@ int64_t CountUnreached(const std::map<uint32_t, std::set<uint32_t>>& unreached_b
   return std::ranges::count_if(unreached->second, [&](uint32_t id) { return nodes.contains(id); });
 }
 
+bool HasLostBase(const State& state, const FillRecord& fill) {
+  return fill.has_merge() && LayersToMerge(state.records(), fill.lineage(), fill.merge()).empty();
+}
+
 }  // namespace
 
 bool MayRunFills(const State& state, const ClientRecord& client) {
@@ -59,7 +68,7 @@ uint32_t Fills::BestClientFor(const FillRecord& fill) const {
     data_sites.insert(sites.OfNode(id));
   }
   std::map<uint32_t, uint32_t> fills;
-  for (const auto& [lineage, other] : state_.fills()) ++fills[other.client()];
+  for (const auto& [lineage, other] : Runnable()) ++fills[other->client()];
   const auto unreached = context_.live.bad_links().clients();
   const auto failed = failed_.find(fill.lineage());
   const auto cost = [&](const ClientRecord& client) {
@@ -88,27 +97,61 @@ bool Fills::NeedsAnotherClient(const FillRecord& fill) const {
          CountUnreached(unreached, best, nodes) < CountUnreached(unreached, fill.client(), nodes);
 }
 
-// Any two of them may be copying to the same disk.
-uint64_t Fills::RateOfEach() const {
+std::map<uint64_t, const FillRecord*> Fills::Runnable() const {
+  std::map<uint64_t, const FillRecord*> all;
+  for (const auto& [lineage, fill] : state_.fills()) {
+    if (!fill.done()) all[lineage] = &fill;
+  }
+  for (const auto& [lineage, fill] : state_.merges()) {
+    if (!IsMergeHeldUp(state_.records(), lineage)) all[lineage] = &fill;
+  }
+  return all;
+}
+
+Fills::Order Fills::OrderFor(const FillRecord& fill, size_t count,
+                             const std::set<uint32_t>& short_disks) const {
+  Order order{fill.volume(), fill.client(), fill.generation(), 0, 0, state_.cluster_level()};
+  // Any two of them may be copying to the same disk.
+  const auto limit_to = [&](uint64_t bytes_per_second) {
+    const uint64_t share = std::max<uint64_t>(bytes_per_second / count, 1);
+    if (order.bytes_per_second == 0 || share < order.bytes_per_second)
+      order.bytes_per_second = share;
+  };
   const uint64_t limit = state_.cluster().settings().background_limit_bytes_per_second();
-  if (limit == 0) return 0;
-  const auto running =
-      std::ranges::count_if(state_.fills(), [](const auto& one) { return !one.second.done(); });
-  return std::max<uint64_t>(limit / std::max<uint64_t>(static_cast<uint64_t>(running), 1), 1);
+  if (limit != 0) limit_to(limit);
+  // A return copies little, and frees the destination.
+  if (fill.returns() || fill.merge().copies_nothing()) return order;
+  const uint32_t table = state_.FindLine(fill.lineage())->table();
+  order.short_disk = fill.has_merge() ? DiskShortForMerge(state_, context_.live, table, 0)
+                                      : DiskOfTableAmong(state_, table, short_disks);
+  if (!fill.has_merge() || state_.records().trash.empty()) return order;
+  // The trash is purged sooner from a disk that fills quickly.
+  for (const uint32_t disk : state_.DisksOfTable(table)) {
+    const DiskRoom* room = context_.live.room(disk);
+    if (room != nullptr && room->free_bytes() < room->usable_bytes() / 3) {
+      limit_to(room->usable_bytes() / kSecondsToFillDiskMin);
+    }
+  }
+  return order;
 }
 
 void Fills::Decide() {
-  const uint64_t rate = RateOfEach();
+  const std::map<uint64_t, const FillRecord*> runnable = Runnable();
+  std::erase_if(failed_, [&](const auto& failed) { return !runnable.contains(failed.first); });
+  std::erase_if(orders_, [&](const auto& order) {
+    const auto fill = runnable.find(order.first);
+    const bool over = fill == runnable.end() || fill->second->volume() != order.second.volume;
+    if (over) SendStop(order.first, order.second.client, order.second.generation);
+    return over;
+  });
   std::set<uint32_t> short_disks;
   if (!state_.fills().empty()) short_disks = DisksShortOfSpace(state_, context_.live);
-  for (const auto& [lineage, fill] : state_.fills()) {
-    if (fill.done()) continue;
-    // A return copies little, and frees the destination.
-    const uint32_t short_disk =
-        fill.returns() ? 0
-                       : DiskOfTableAmong(state_, state_.FindLine(lineage)->table(), short_disks);
-    const Order order{fill.client(), fill.generation(), rate, short_disk, state_.cluster_level()};
-    if (fill.client() == 0) {
+  for (const auto& [lineage, record] : runnable) {
+    const FillRecord& fill = *record;
+    const Order order = OrderFor(fill, runnable.size(), short_disks);
+    if (HasLostBase(state_, fill)) {
+      Change(fill, 0, 0, 0, false);  // That ends it.
+    } else if (fill.client() == 0) {
       const auto failed = failed_.find(lineage);
       if (failed != failed_.end() && context_.Now() < failed->second.rests_until) continue;
       const uint32_t client = BestClientFor(fill);
@@ -126,16 +169,6 @@ void Fills::Decide() {
       SendOrder(fill, order);
     }
   }
-  const auto is_over = [&](uint64_t lineage) {
-    const auto it = state_.fills().find(lineage);
-    return it == state_.fills().end() || it->second.done();
-  };
-  std::erase_if(failed_, [&](const auto& failed) { return is_over(failed.first); });
-  std::erase_if(orders_, [&](const auto& order) {
-    const bool over = is_over(order.first);
-    if (over) SendStop(order.first, order.second.client, order.second.generation);
-    return over;
-  });
 }
 
 std::string Fills::ErrorOf(uint64_t lineage) const {
@@ -158,6 +191,7 @@ void Fills::Change(const FillRecord& fill, uint32_t client, uint32_t generation,
   Command command;
   FillChanged& change = *command.mutable_fill_changed();
   change.set_volume(fill.volume());
+  if (fill.has_merge()) change.set_merged_lineage(fill.lineage());
   change.set_client(client);
   change.set_generation(generation);
   change.set_next(next);
@@ -183,6 +217,11 @@ void Fills::SendOrder(const FillRecord& fill, const Order& wanted) {
   order.set_first(fill.next());
   order.set_end(fill.end());
   if (fill.returns()) order.set_base_lineage(fill.source().lineage());
+  if (fill.has_merge()) {
+    order.set_merges(true);
+    order.set_base_lineage(fill.merge().base_lineage());
+    order.set_base_layer(fill.merge().base_layer());
+  }
   order.set_bytes_per_second(wanted.bytes_per_second);
   order.set_waits(wanted.short_disk != 0);
   order.set_cluster_level(wanted.cluster_level);
@@ -199,17 +238,28 @@ void Fills::SendStop(uint64_t lineage, uint32_t client, uint32_t generation) {
   context_.peers.Send(PeerKind::kClient, client, message);
 }
 
+// No fence ends the session of a merge, so the nodes would keep its windows (5.8).
+void Fills::EndSession(const FillRecord& merge) const {
+  FromMetadata message;
+  EndedSession& ended = *message.mutable_drop()->add_ended_sessions();
+  ended.set_volume(merge.volume());
+  ended.set_client(merge.client());
+  ended.set_generation(merge.generation());
+  context_.peers.SendToAllNodes(message);
+}
+
 void Fills::OnReport(uint32_t client, const FillReport& message) {
-  for (const auto& [lineage, fill] : state_.fills()) {
+  for (const auto& [lineage, record] : Runnable()) {
+    const FillRecord& fill = *record;
     if (fill.volume() != message.volume() || fill.client() != client) continue;
-    if (fill.generation() != message.generation() || fill.done()) continue;
+    if (fill.generation() != message.generation()) continue;
     if (changing_.contains(lineage)) {  // the newest one counts, once that is known
       late_reports_.insert_or_assign(lineage, std::pair(client, message));
       return;
     }
     if (!message.error().empty()) {
       Failed& failed = failed_[lineage];
-      const Volume* volume = state_.FindVolume(fill.volume());
+      const Volume* volume = UserOfFill(state_.records(), fill);
       if (failed.error != message.error() && volume != nullptr) {
         context_.AddAlarm(
             absl::StrCat("client ", client),
@@ -221,6 +271,7 @@ void Fills::OnReport(uint32_t client, const FillReport& message) {
     }
     if (!message.done() && message.next() < fill.next() + kFillStep) return;
     failed_.erase(lineage);
+    if (message.done() && fill.has_merge()) EndSession(fill);
     return Change(fill, fill.client(), fill.generation(), message.next(), message.done());
   }
 }

@@ -1,5 +1,5 @@
-// Who copies what a clone lacks from its foreign parents (design 9.4): one connected client for
-// each fill, which reaches the data and is near it. The fills share the operator's limit for
+// Who copies what a clone lacks from its foreign parents (design 9.4, 9.15): one connected client
+// for each fill, which reaches the data and is near it. The fills share the operator's limit for
 // background work, and wait while they would take the last space of a disk.
 //
 // Invariants: the log has how far a fill is; whoever takes over begins there. One change of a fill
@@ -37,6 +37,7 @@ class Fills {
 
  private:
   struct Order {
+    uint64_t volume = 0;
     uint32_t client = 0;
     uint32_t generation = 0;
     uint64_t bytes_per_second = 0;
@@ -47,7 +48,10 @@ class Fills {
 
   uint32_t BestClientFor(const FillRecord& fill) const;
   bool NeedsAnotherClient(const FillRecord& fill) const;
-  uint64_t RateOfEach() const;
+  // Unfinished fills, and merges that none of them holds up. A lineage has one of them at most.
+  std::map<uint64_t, const FillRecord*> Runnable() const;
+  Order OrderFor(const FillRecord& fill, size_t count, const std::set<uint32_t>& short_disks) const;
+  void EndSession(const FillRecord& merge) const;
   void Change(const FillRecord& fill, uint32_t client, uint32_t generation, uint32_t next,
               bool done);
   void SendOrder(const FillRecord& fill, const Order& order);

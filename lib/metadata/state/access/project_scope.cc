@@ -52,7 +52,7 @@ constexpr ClassifiedFields kClassifiedFields[] = {
     {"VolumeDescribeRequest", kReadable, "name"},
     {"VolumeStatusRequest", kPlain, "snapshot"},
     {"VolumeStatusRequest", kOwnVolume, "name"},
-    {"SpaceListRequest", kPlain, "snapshots"},
+    {"SpaceListRequest", kPlain, "snapshots explain project"},
     {"SpaceListRequest", kOwnVolume, "names"},
     {"SnapshotChangesRequest", kPlain, "offset_bytes"},
     {"SnapshotChangesRequest", kOwnVolume, "snapshot"},

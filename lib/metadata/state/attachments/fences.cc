@@ -172,11 +172,13 @@ bool LosesAllVolumes(const Records& r, const ClientRecord& client) {
 }
 
 void EndSessionsOf(Records& r, uint32_t client, Outcome& out) {
-  for (const auto& [lineage, known] : r.fills.all()) {
-    if (known.client() != client) continue;
-    FillRecord fill = known;
-    fill.set_client(0);
-    r.fills.Put(lineage, std::move(fill));
+  for (auto* fills : {&r.fills, &r.merges}) {
+    for (const auto& [lineage, known] : fills->all()) {
+      if (known.client() != client) continue;
+      FillRecord fill = known;
+      fill.set_client(0);
+      fills->Put(lineage, std::move(fill));
+    }
   }
   FenceClient(r, client, out);
 }

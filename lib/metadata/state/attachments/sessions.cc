@@ -61,11 +61,14 @@ void RaiseFloorsOfWriters(Records& r, uint64_t volume) {
 
 // Client fences carry generations from one volume to others. So that a restore still jumps over all
 // of them, even a new volume starts above the jumps of earlier restores.
-uint32_t NextGeneration(const Records& r, uint64_t volume) {
-  const uint32_t next =
-      std::max(r.volumes.Find(volume)->next_generation(), r.cluster.min_generation());
+uint32_t GenerationFrom(const Records& r, uint32_t least) {
+  const uint32_t next = std::max(least, r.cluster.min_generation());
   if (ClusterLevel(r) < model::kClientFencesLevel) return next;
   return std::max(next, static_cast<uint32_t>(JumpsBefore(VersionNow(r))) * kGenerationJump + 1);
+}
+
+uint32_t NextGeneration(const Records& r, uint64_t volume) {
+  return GenerationFrom(r, r.volumes.Find(volume)->next_generation());
 }
 
 uint32_t TakeGeneration(Records& r, uint64_t volume) {
@@ -100,7 +103,7 @@ void RemoveAttachment(Records& r, uint64_t volume, uint32_t client, Outcome& out
 
 void AddAttachment(Records& r, uint64_t volume, uint32_t client, Rights rights, bool waits,
                    Outcome& out) {
-  if (rights == READ_WRITE) NoteWriter(r, *r.volumes.Find(volume));
+  if (rights == READ_WRITE) NoteWriter(r, r.volumes.Find(volume)->lineage());
   std::set<uint32_t> used;
   auto mine = r.attachments_by_client.lower_bound({client, 0});
   for (; mine != r.attachments_by_client.end() && mine->first == client; ++mine) {

@@ -14,6 +14,8 @@ namespace storpool::metadata {
 
 // The generation of the volume's next session. TakeGeneration uses it up.
 uint32_t NextGeneration(const Records& r, uint64_t volume);
+// The lowest from `least` on that no client fence or restore has ended.
+uint32_t GenerationFrom(const Records& r, uint32_t least);
 uint32_t TakeGeneration(Records& r, uint64_t volume);
 
 void PutAttachment(Records& r, const AttachmentRecord& record);

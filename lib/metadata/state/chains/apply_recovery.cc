@@ -17,6 +17,7 @@
 #include "lib/metadata/state/core/versions.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/volumes/line_changes.h"
+#include "lib/metadata/state/volumes/merges.h"
 
 namespace storpool::metadata {
 namespace {
@@ -142,6 +143,7 @@ absl::Status Apply(Records& r, const RecoverChains& c, Outcome& out) {
     RestartSessions(r, id, is_rolled_back, out);
     RestartFill(r, r.volumes.Find(id)->lineage(), out);
   }
+  RestartMerges(r);
   BumpGeneration(r, out);
   return absl::OkStatus();
 }

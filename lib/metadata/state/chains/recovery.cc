@@ -23,12 +23,14 @@ std::set<uint32_t> TablesWithWriters(const Records& r) {
     if (record.attachment().rights() != READ_WRITE) continue;
     tables.insert(r.lines.Find(r.volumes.Find(key.first)->lineage())->table());
   }
-  for (const auto& [lineage, fill] : r.fills.all()) tables.insert(r.lines.Find(lineage)->table());
+  for (const auto* fills : {&r.fills, &r.merges}) {
+    for (const auto& [lineage, fill] : fills->all()) tables.insert(r.lines.Find(lineage)->table());
+  }
   return tables;
 }
 
-void NoteWriter(Records& r, const Volume& volume) {
-  for (const uint32_t chain : ChainsOfTable(r, r.lines.Find(volume.lineage())->table())) {
+void NoteWriter(Records& r, uint64_t lineage) {
+  for (const uint32_t chain : ChainsOfTable(r, r.lines.Find(lineage)->table())) {
     if (!IsUnwritten(*r.chains.Find(chain))) continue;
     ChainRecord record = *r.chains.Find(chain);
     record.clear_unwritten_since();

@@ -18,8 +18,8 @@ const ChainConfig& LastOpened(const ChainRecord& record);
 
 inline bool IsUnwritten(const ChainRecord& record) { return record.unwritten_since() != 0; }
 std::set<uint32_t> TablesWithWriters(const Records& r);
-// Called before any session may write the volume.
-void NoteWriter(Records& r, const Volume& volume);
+// Called before any session may write the lineage.
+void NoteWriter(Records& r, uint64_t lineage);
 // Called before `name` replaces the record's config.
 void NoteDepartures(const NameChain& name, int64_t now_seconds, ChainRecord& record);
 // Called when the record's newest config has opened.

@@ -23,6 +23,7 @@
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/restore/restoring.h"
 #include "lib/metadata/state/volumes/collecting.h"
+#include "lib/metadata/state/volumes/merges.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/model/cluster_level.h"
 #include "lib/model/names.h"
@@ -322,6 +323,7 @@ absl::Status Apply(Records& r, const RaiseClusterLevel& c, Outcome& out) {
   if (c.to() >= model::kCancelMoveLevel) {
     for (const auto& [lineage, fill] : std::map(r.fills.all())) CutParent(r, lineage, out);
   }
+  if (c.to() >= model::kMergesLevel) EndFillsForDepth(r);
   BumpGeneration(r, out);
   return absl::OkStatus();
 }

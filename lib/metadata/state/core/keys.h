@@ -12,7 +12,7 @@
 //   forgotten/LIN-LAYER  ForgottenRecord
 //   found_table/ID       Table               found_chain/RAW      ChainRecord; in restore mode
 //   operation/ID         OperationRecord     fill/LINEAGE         FillRecord
-//   bucket/ID            BucketRecord
+//   bucket/ID            BucketRecord        merge/LINEAGE        FillRecord
 //   attachment/VOL-CLI   AttachmentRecord    fence/ID             FenceRecord
 //   drop/LINEAGE         DropRecord          former/DISK-CHAIN    FormerRecord
 //   request/VERSION      RequestRecord, of the command that did it

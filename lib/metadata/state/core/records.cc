@@ -232,6 +232,7 @@ Records::Records()
       found_chains("found_chain/", collections),
       operations("operation/", collections, std::bind_front(IndexOperation, std::ref(*this))),
       fills("fill/", collections),
+      merges("merge/", collections),
       buckets("bucket/", collections),
       attachments("attachment/", collections, std::bind_front(IndexAttachment, std::ref(*this))),
       fences("fence/", collections),

@@ -61,6 +61,7 @@ struct Records {
   Collection<uint64_t, ChainRecord> found_chains;  // and their chains
   Collection<uint64_t, OperationRecord> operations;
   Collection<uint64_t, FillRecord> fills;  // by lineage
+  Collection<uint64_t, FillRecord> merges;  // by lineage
   Collection<uint64_t, BucketRecord> buckets;
   Collection<Pair, AttachmentRecord> attachments;  // by volume, client
   Collection<uint64_t, FenceRecord> fences;

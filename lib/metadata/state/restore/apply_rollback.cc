@@ -41,6 +41,7 @@ absl::Status Apply(Records& r, const BeginRestore& c, Outcome& out) {
     JumpAll(r.volumes);
   }
   JumpAll(r.fills);
+  JumpAll(r.merges);
   JumpAll(r.clients);
   JumpAll(r.attachments);
   for (const auto& [id, operation] : r.operations.TakeAll()) {

@@ -69,7 +69,7 @@ bool JumpRecord(std::string_view key, std::string& value) {
   if (HasPrefix(key, "chain/")) return JumpAs<ChainRecord>(value);
   if (HasPrefix(key, "volume/")) return JumpAs<Volume>(value);
   if (HasPrefix(key, "line/")) return JumpAs<Line>(value);
-  if (HasPrefix(key, "fill/")) return JumpAs<FillRecord>(value);
+  if (HasPrefix(key, "fill/") || HasPrefix(key, "merge/")) return JumpAs<FillRecord>(value);
   if (HasPrefix(key, "client/")) return JumpAs<ClientRecord>(value);
   if (HasPrefix(key, "attachment/")) return JumpAs<AttachmentRecord>(value);
   return true;

@@ -21,10 +21,10 @@ namespace {
 // Not among them: chains, which disks know themselves; the settings of iSCSI, which have secrets;
 // buckets, which may be large; what is of one log only.
 constexpr std::string_view kMetadataCopyPrefixes[] = {
-    kClusterKey, kSectionPrefix, "node/",       "disk/",    "client/",    "group/",
-    "template/", "table/",       "volume/",     "line/",    "layer/",     "removed/",
-    "lost/",     "fill/",        "attachment/", "fence/",   "drop/",      "former/",
-    "token/",    "forgotten/",   "host/",       "project/", "revocation/"};
+    kClusterKey, kSectionPrefix, "node/",       "disk/",    "client/",     "group/",
+    "template/", "table/",       "volume/",     "line/",    "layer/",      "removed/",
+    "lost/",     "fill/",        "attachment/", "fence/",   "drop/",       "former/",
+    "token/",    "forgotten/",   "host/",       "project/", "revocation/", "merge/"};
 
 std::optional<Ark> NewestMetadataCopy(const DiskSummaries& disks) {
   std::optional<Ark> newest;

@@ -98,6 +98,7 @@ bool ChangesLines(Command::WhatCase what) {
     case Command::kRevertVolume:
     case Command::kRebaseVolume:
     case Command::kFillChanged:
+    case Command::kBeginMerge:
     case Command::kRetireLayers:
     case Command::kAdoptForgotten:
     case Command::kUpdateTemplate:  // its volumes with it

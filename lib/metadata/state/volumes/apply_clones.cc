@@ -15,6 +15,7 @@
 #include "lib/metadata/state/volumes/collecting.h"
 #include "lib/metadata/state/volumes/line_changes.h"
 #include "lib/metadata/state/volumes/lines.h"
+#include "lib/metadata/state/volumes/merges.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/metadata/state/volumes/volumes.h"
 #include "lib/model/cluster_level.h"
@@ -76,6 +77,18 @@ absl::Status Apply(Records& r, const RebaseVolume& c, Outcome& out) {
         "to remove its own snapshots, delete them"));
   }
   const Line& line = *r.lines.Find(volume->lineage());
+  if (ClusterLevel(r) >= model::kMergesLevel) {
+    const FillRecord* running = r.merges.Find(line.lineage());
+    if (!line.has_foreign_parent() ||
+        (running != nullptr && running->merge().reason() == ParentMerge::REBASE)) {
+      return absl::OkStatus();
+    }
+    ParentMerge merge;
+    merge.set_reason(ParentMerge::REBASE);
+    StartMerge(r, line.lineage(), merge, out);
+    out.result.set_id(volume->id());
+    return absl::OkStatus();
+  }
   const FillRecord* fill = r.fills.Find(line.lineage());
   const bool fills_it = fill != nullptr && (fill->volume() == volume->id() ||
                                             (fill->done() && volume->layer() >= fill->layer()));
@@ -103,6 +116,7 @@ absl::Status Apply(Records& r, const RebaseVolume& c, Outcome& out) {
 // A session of its own copies (5.8). It is never used again once it is lost: what it still sends is
 // refused by the heads, or finds entries.
 absl::Status Apply(Records& r, const FillChanged& c, Outcome& out) {
+  if (c.merged_lineage() != 0) return ChangeMerge(r, c, out);
   const Volume* volume = r.volumes.Find(c.volume());
   const FillRecord* known = volume == nullptr ? nullptr : r.fills.Find(volume->lineage());
   if (known == nullptr || known->done()) return absl::OkStatus();

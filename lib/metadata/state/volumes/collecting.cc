@@ -1,6 +1,7 @@
 #include "lib/metadata/state/volumes/collecting.h"
 
 #include <algorithm>
+#include <iterator>
 #include <vector>
 
 #include "lib/metadata/state/chains/chains.h"
@@ -14,10 +15,8 @@
 namespace storpool::metadata {
 namespace {
 
-bool Needs(const Records& r, uint64_t lineage, uint32_t layer) {
-  const LayerRecord& record = *r.layers.Find({lineage, layer});
-  if (record.snapshot() != 0 && !r.volumes.Find(record.snapshot())->deleted()) return true;
-  if (Clones(r, lineage, layer) != 0) return true;
+// Apart from its snapshot and its clones.
+bool IsInUse(const Records& r, uint64_t lineage, uint32_t layer) {
   for (const FormerParent& former : r.cluster.former_parents()) {
     if (former.parent_lineage() == lineage && former.parent_layer() == layer) return true;
   }
@@ -38,16 +37,25 @@ bool Needs(const Records& r, uint64_t lineage, uint32_t layer) {
   return false;
 }
 
+bool Needs(const Records& r, uint64_t lineage, uint32_t layer) {
+  const LayerRecord& record = *r.layers.Find({lineage, layer});
+  if (record.snapshot() != 0 && !r.volumes.Find(record.snapshot())->deleted()) return true;
+  return Clones(r, lineage, layer) != 0 || IsInUse(r, lineage, layer);
+}
+
+bool IsAttachedOrInTemplate(const Records& r, const Volume& snapshot) {
+  const auto attached = r.attachments.all().lower_bound({snapshot.id(), 0});
+  if (attached != r.attachments.all().end() && attached->first.first == snapshot.id()) return true;
+  return std::ranges::any_of(r.templates.all(),
+                             [&](const auto& t) { return t.second.parent() == snapshot.id(); });
+}
+
 // Transient snapshots go with what needed them; bound ones only where their last child was deleted,
 // not where it was reverted or moved, or where somebody has only looked at them.
 bool GoesByItself(const Records& r, const Volume& snapshot, Why why) {
   const bool bound = snapshot.bound() && why == Why::kChildDeleted;
   if (snapshot.deleted() || (!bound && !snapshot.transient())) return false;
-  const auto attached = r.attachments.all().lower_bound({snapshot.id(), 0});
-  if (attached != r.attachments.all().end() && attached->first.first == snapshot.id()) return false;
-  for (const auto& [id, t] : r.templates.all()) {
-    if (t.parent() == snapshot.id()) return false;
-  }
+  if (IsAttachedOrInTemplate(r, snapshot)) return false;
   const bool newer = NextNewer(r, snapshot.lineage(), snapshot.layer()) != 0;
   return Clones(r, snapshot.lineage(), snapshot.layer()) == 0 && (snapshot.transient() || !newer);
 }
@@ -70,6 +78,17 @@ void MarkFilled(Records& r, const FillRecord& fill, Outcome& out) {
 }
 
 }  // namespace
+
+bool IsOnlyForOneClone(const Records& r, uint64_t lineage, uint32_t layer) {
+  const Volume* snapshot = r.volumes.Find(r.layers.Find({lineage, layer})->snapshot());
+  if (snapshot != nullptr && !snapshot->deleted() &&
+      (!snapshot->transient() || IsAttachedOrInTemplate(r, *snapshot)))
+    return false;
+  // Not by Clones, which would count all those of an image.
+  const auto second = std::next(r.clones.lower_bound({lineage, layer, 0}));
+  return (second == r.clones.end() || std::get<0>(*second) != lineage) &&
+         NextNewer(r, lineage, layer) == 0 && !IsInUse(r, lineage, layer);
+}
 
 // Nothing of it is needed any more: every disk is to drop what it has, also one that is away now.
 void DropLine(Records& r, uint64_t lineage, Why why, Outcome& out) {
@@ -97,6 +116,7 @@ void DropLine(Records& r, uint64_t lineage, Why why, Outcome& out) {
     r.removed.Erase(key);
   }
   r.fills.Erase(lineage);
+  r.merges.Erase(lineage);
   DropRecord drop;
   drop.set_lineage(lineage);
   drop.set_table(line.table());
@@ -161,13 +181,18 @@ void CutParent(Records& r, uint64_t lineage, Outcome& out) {
   if (fill == nullptr || !fill->done()) return;
   if (OldestLayer(r, lineage) < fill->layer()) return MarkFilled(r, *fill, out);
   BumpLine(r, lineage, out);
-  const Line before = *r.lines.Find(lineage);
-  Line line = before;
+  Line line = *r.lines.Find(lineage);
   line.clear_filled();
   if (!fill->returns() || !SkipTo(r, fill->source().lineage(), line)) {
     return ForgetParent(r, lineage, out);
   }
   r.fills.Erase(lineage);
+  ReplaceParent(r, line, out);
+}
+
+void ReplaceParent(Records& r, const Line& line, Outcome& out) {
+  const uint64_t lineage = line.lineage();
+  const Line before = *r.lines.Find(lineage);
   r.lines.Put(lineage, line);
   TouchVolume(r, line.volume(), out);
   ClusterRecord cluster = r.cluster;
@@ -191,18 +216,24 @@ void ReleaseFormerParent(Records& r, uint64_t lineage, uint32_t version, Outcome
   out.events.lines.insert(lineage);
   out.result.set_changed(true);
   Collect(r, parent, layer, Why::kOther, out);
+  ReleaseFormerParent(r, lineage, version, out);  // Merges may have followed one another.
 }
 
-void ForgetParent(Records& r, uint64_t lineage, Outcome& out) {
-  r.fills.Erase(lineage);
-  Line line = *r.lines.Find(lineage);
-  const uint64_t parent = line.parent_lineage();
-  const uint32_t layer = line.parent_layer();
+void ClearParent(Line& line) {
   line.clear_has_foreign_parent();
   line.clear_parent_lineage();
   line.clear_parent_layer();
   line.clear_parent_size_bytes();
   line.clear_filled();
+}
+
+void ForgetParent(Records& r, uint64_t lineage, Outcome& out) {
+  r.fills.Erase(lineage);
+  r.merges.Erase(lineage);
+  Line line = *r.lines.Find(lineage);
+  const uint64_t parent = line.parent_lineage();
+  const uint32_t layer = line.parent_layer();
+  ClearParent(line);
   r.lines.Put(lineage, line);
   TouchVolume(r, line.volume(), out);
   Collect(r, parent, layer, Why::kOther, out);

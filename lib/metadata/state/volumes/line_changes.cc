@@ -69,6 +69,12 @@ void EraseLine(Records& r, uint64_t lineage, Outcome& out) {
 
 absl::Status SetParent(const Records& r, Line& line, const Volume& parent) {
   if (Ancestors(r, parent.lineage()).size() + 1 > kForeignParentsMax) {
+    if (ClusterLevel(r) >= model::kMergesLevel) {
+      return Because(reasons::kAwaitsMerge,
+                     BusyForNow(absl::StrCat(NameOf(parent), " has ", kForeignParentsMax,
+                                             " parents in a row, and waits until some are merged; "
+                                             "see 'task list' and 'explain'")));
+    }
     return Busy(absl::StrCat(NameOf(parent), " is a clone of a clone, ", kForeignParentsMax,
                              " in a row; rebase it to base first, and wait for task list"));
   }
@@ -82,7 +88,7 @@ absl::Status SetParent(const Records& r, Line& line, const Volume& parent) {
 // From the foreign parent of its line, which is there.
 void StartFill(Records& r, const Volume& volume) {
   const Line& line = *r.lines.Find(volume.lineage());
-  NoteWriter(r, volume);
+  NoteWriter(r, volume.lineage());
   FillRecord fill;
   if (const FillRecord* before = r.fills.Find(line.lineage()); before && before->has_source()) {
     *fill.mutable_source() = before->source();
@@ -105,7 +111,7 @@ void UnmarkFilled(Records& r, uint64_t lineage, Outcome& out) {
 
 void FillIfFarFromBase(Records& r, const Volume& volume) {
   // Half of the row is left for the clones that are made while this one copies.
-  if (ClusterLevel(r) >= model::kContainersLevel &&
+  if (ClusterLevel(r) >= model::kContainersLevel && ClusterLevel(r) < model::kMergesLevel &&
       Ancestors(r, volume.lineage()).size() >= kForeignParentsMax / 2) {
     StartFill(r, volume);
   }

@@ -1,0 +1,243 @@
+#include "lib/api/space_holders.h"
+
+#include <algorithm>
+#include <memory>
+#include <set>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/api/admin.h"
+#include "lib/base/size.h"
+#include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/volumes/collecting.h"
+#include "lib/metadata/state/volumes/merges.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
+#include "lib/model/cluster_level.h"
+
+namespace storpool::api {
+namespace {
+
+using Holder = SpaceListAnswer::Holder;
+using LayerKey = metadata::State::Pair;
+
+constexpr size_t kReadersNamedMax = 3;
+
+uint64_t FirstCloneOf(const metadata::State& state, uint64_t lineage, uint32_t layer) {
+  return std::get<2>(*state.records().clones.lower_bound({lineage, layer, 0}));
+}
+
+// What has grown directly out of the layer.
+std::string ReadersOf(const metadata::State& state, uint64_t lineage, uint32_t layer,
+                      const std::string& project) {
+  const metadata::Records& r = state.records();
+  std::set<const Volume*> readers;
+  if (state.NextNewer(lineage, layer) != 0) readers.insert(metadata::UserOfLineage(r, lineage));
+  for (auto it = r.clones.lower_bound({lineage, layer, 0});
+       it != r.clones.lower_bound({lineage, layer + 1, 0}); ++it) {
+    readers.insert(metadata::UserOfLineage(r, std::get<2>(*it)));
+  }
+  std::vector<std::string> names;
+  for (const Volume* reader : readers) {
+    if (reader != nullptr && metadata::Sees(project, *reader)) {
+      names.push_back(metadata::Called(*reader));
+    }
+  }
+  std::ranges::sort(names);
+  names.resize(std::min(names.size(), kReadersNamedMax));
+  if (const size_t more = readers.size() - names.size(); more > 0) {
+    names.push_back(absl::StrCat(more, more == 1 ? " other" : " others"));
+  }
+  return absl::StrJoin(names, ", ");
+}
+
+// The layer's snapshot, or the volume that writes it.
+const Volume* ObjectOf(const metadata::State& state, uint64_t lineage, uint32_t layer) {
+  const Volume* snapshot = state.FindVolume(state.FindLayer(lineage, layer)->snapshot());
+  if (snapshot != nullptr) return snapshot;
+  const Volume* owner = state.FindVolume(state.FindLine(lineage)->volume());
+  const bool writes = owner != nullptr && !owner->snapshot() && owner->lineage() == lineage &&
+                      layer == state.NewestLayer(lineage);
+  return writes ? owner : nullptr;
+}
+
+// Those of these volumes, of their snapshots, and of all that they read.
+std::set<LayerKey> LayersOf(const metadata::State& state, const std::set<uint64_t>& volumes,
+                            const std::string& project) {
+  std::set<LayerKey> layers;
+  for (const auto& [id, volume] : state.volumes()) {
+    const bool is_asked =
+        volumes.contains(id) || (volume.snapshot() && volumes.contains(volume.on_volume()));
+    if (!is_asked || !metadata::Owns(project, volume.project())) continue;
+    uint64_t lineage = volume.lineage();
+    uint32_t layer = volume.snapshot() ? volume.layer() : state.NewestLayer(lineage);
+    while (state.FindLayer(lineage, layer) != nullptr && layers.emplace(lineage, layer).second) {
+      layer = state.NextOlder(lineage, layer);
+      if (layer != 0) continue;
+      const Line& line = *state.FindLine(lineage);
+      lineage = line.parent_lineage();
+      layer = line.parent_layer();
+    }
+  }
+  return layers;
+}
+
+LayerSpace SpaceOf(const metadata::Leader::Space& space, uint64_t lineage, uint32_t layer) {
+  const auto found = space.layers.find({lineage, layer});
+  return found == space.layers.end() ? LayerSpace() : found->second;
+}
+
+// Of a layer that nothing has grown out of: itself, and the deleted parents that only it needs.
+uint64_t FreedWithLeaf(const metadata::State& state, const metadata::Leader::Space& space,
+                       uint64_t lineage, uint32_t layer) {
+  uint64_t bytes = SpaceOf(space, lineage, layer).stored_bytes();
+  while (state.NextOlder(lineage, layer) == 0 && state.FindLine(lineage)->has_foreign_parent()) {
+    layer = state.FindLine(lineage)->parent_layer();
+    lineage = state.FindLine(lineage)->parent_lineage();
+    if (!metadata::IsOnlyForOneClone(state.records(), lineage, layer)) break;
+    bytes += SpaceOf(space, lineage, layer).stored_bytes();
+  }
+  return bytes;
+}
+
+// Sets `merge` if only a measurement of that can tell what a deletion would free.
+Holder DescribeHolder(const metadata::Leader& leader, const metadata::Leader::Space& space,
+                      uint64_t lineage, uint32_t layer, const std::string& project,
+                      metadata::BeginMerge& merge) {
+  const metadata::State& state = leader.state();
+  const Volume* object = ObjectOf(state, lineage, layer);
+  Holder holder;
+  holder.set_stored_bytes(SpaceOf(space, lineage, layer).stored_bytes());
+  const Volume* owner =
+      object != nullptr ? object : metadata::UserOfLineage(state.records(), lineage);
+  if (owner != nullptr && !metadata::Owns(project, owner->project())) {
+    holder.set_kind("parent");
+    holder.set_name(metadata::Sees(project, *owner) ? metadata::NameOf(*owner) : "");
+    holder.set_note("it has another owner");
+    return holder;
+  }
+  if (object != nullptr) holder.set_name(metadata::NameOf(*object));
+  if (object == nullptr || (object->deleted() && !object->has_trash())) {
+    holder.set_kind(object == nullptr ? "former data" : "deleted snapshot");
+    holder.set_note(WhyLayerStays(leader, lineage, layer, project));
+    return holder;
+  }
+  holder.set_kind(object->has_trash() ? "trash" : object->snapshot() ? "snapshot" : "volume");
+  const uint32_t clones = state.Clones(lineage, layer);
+  const bool has_newer = state.NextNewer(lineage, layer) != 0;
+  if (clones == 0) {
+    holder.set_freed_bytes(has_newer ? SpaceOf(space, lineage, layer).freed_bytes()
+                                     : FreedWithLeaf(state, space, lineage, layer));
+    return holder;
+  }
+  holder.set_note(absl::StrCat("read by ", ReadersOf(state, lineage, layer, project)));
+  if (clones > 1 || has_newer) return holder;
+  merge.set_lineage(FirstCloneOf(state, lineage, layer));
+  metadata::SetBaseBeneath(state.records(), {lineage, state.NextOlder(lineage, layer), layer},
+                           *merge.mutable_merge());
+  return holder;
+}
+
+// An answer that waits for measurements.
+struct Explanation {
+  SpaceListAnswer answer;
+  Done<SpaceListAnswer> done;
+  size_t waits_for = 1;
+
+  void EndPart() {
+    if (--waits_for == 0) done(std::move(answer));
+  }
+};
+
+void AddMergeOf(const absl::StatusOr<std::vector<metadata::MergeGauge::Amounts>>& measured, int row,
+                SpaceListAnswer& answer) {
+  Holder& holder = *answer.mutable_holders(row);
+  if (!measured.ok()) return answer.set_missing(std::string(measured.status().message()));
+  const metadata::MergeGauge::Amounts& amounts = measured->front();
+  if (!amounts.is_worth_it()) return;
+  holder.set_freed_bytes(amounts.freed_bytes);
+  absl::StrAppend(holder.mutable_note(), "; freed by a merge that copies ",
+                  FormatSize(amounts.copied_bytes));
+}
+
+}  // namespace
+
+std::string WhyLayerStays(const metadata::Leader& leader, uint64_t lineage, uint32_t layer,
+                          const std::string& project) {
+  const metadata::State& state = leader.state();
+  if (state.Clones(lineage, layer) == 0) return "it is being removed";
+  const std::string read = absl::StrCat("read by ", ReadersOf(state, lineage, layer, project));
+  if (!metadata::IsOnlyForOneClone(state.records(), lineage, layer)) return read;
+  const uint64_t clone = FirstCloneOf(state, lineage, layer);
+  if (metadata::IsMergeHeldUp(state.records(), clone)) return read + ", which is moving";
+  if (state.merges().contains(clone)) return read + "; it is being merged, see 'task list'";
+  if (state.cluster_level() < model::kMergesLevel) return read;
+  const auto candidate = leader.merge_planner().candidates().find(clone);
+  if (candidate != leader.merge_planner().candidates().end() && candidate->second.short_disk != 0) {
+    return read + "; its merge waits for free space";
+  }
+  return read + "; it is merged once that frees a sixth of what it copies";
+}
+
+std::string NodesAwaitedByRemoval(const metadata::State& state, uint64_t lineage) {
+  const Line* line = state.FindLine(lineage);
+  if (line == nullptr) return "";
+  std::set<std::string> names;
+  for (const uint32_t id : state.DisksOfTable(line->table())) {
+    const Disk& disk = state.FindDisk(id)->disk();
+    if (disk.state() != Disk::UP) names.insert(absl::StrCat("disk ", id, " of node ", disk.node()));
+  }
+  return absl::StrJoin(names, ", ");
+}
+
+void Admin::ExplainSpace(const SpaceListRequest& request, Done<SpaceListAnswer> done) {
+  const std::string project = done.caller().project();
+  if (request.names().empty() == request.project().empty()) {
+    return done(metadata::InvalidParam("name either volumes or a project"));
+  }
+  std::set<uint64_t> volumes;
+  for (const std::string& name : request.names()) {
+    const absl::StatusOr<Volume> volume = state().FindVolume(name, request.snapshots());
+    if (!volume.ok()) return done(volume.status());
+    volumes.insert(volume->id());
+  }
+  if (!request.project().empty()) {
+    if (metadata::FindProject(state(), request.project()) == nullptr ||
+        !metadata::Owns(project, request.project())) {
+      return done(metadata::NoProject(request.project()));
+    }
+    for (const auto& [id, volume] : state().volumes()) {
+      if (volume.project() == request.project()) volumes.insert(id);
+    }
+  }
+  std::set<uint64_t> lineages;
+  for (const auto& [lineage, layer] : LayersOf(state(), volumes, project)) lineages.insert(lineage);
+  metadata::Caller caller = done.caller();
+  auto counted = [this, volumes, project, done = std::move(done)](
+                     const absl::StatusOr<metadata::Leader::Space>& space) mutable {
+    if (!space.ok()) return done(space.status());
+    const auto all = std::make_shared<Explanation>(SpaceListAnswer(), std::move(done));
+    all->answer.set_missing(space->missing);
+    all->answer.set_generation(generation());
+    for (const auto& [lineage, layer] : LayersOf(state(), volumes, project)) {
+      metadata::BeginMerge merge;
+      const int row = all->answer.holders_size();
+      *all->answer.add_holders() =
+          DescribeHolder(leader_, *space, lineage, static_cast<uint32_t>(layer), project, merge);
+      if (merge.lineage() == 0 || state().cluster_level() < model::kMergesLevel) continue;
+      ++all->waits_for;
+      leader_.merge_gauge().Measure(merge, [all, row](const auto& measured) {
+        AddMergeOf(measured, row, all->answer);
+        all->EndPart();
+      });
+    }
+    all->answer.set_explains(true);
+    all->EndPart();
+  };
+  leader_.AskSpace(lineages, std::move(counted), std::move(caller));
+}
+
+}  // namespace storpool::api

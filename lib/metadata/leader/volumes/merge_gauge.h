@@ -1,0 +1,61 @@
+// Measures what a merge would copy and free (design 9.15), from the marks of a sample of chunks.
+//
+// Invariants: measurements run one at a time, in order. Their memory is bounded by the sample,
+// whatever the volume's size. It is exact if the merged layers have data in few chunks.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <utility>
+#include <vector>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/status/statusor.h"
+#include "lib/metadata/leader/core/context.h"
+#include "lib/metadata/leader/volumes/changed_block_queries.h"
+#include "lib/metadata/state/volumes/merges.h"
+
+namespace storpool::metadata {
+
+class MergeGauge {
+ public:
+  // Data of merged layers: what the lineage reads, and what it has overwritten or cut off.
+  struct Amounts {
+    uint64_t copied_bytes = 0;
+    uint64_t freed_bytes = 0;
+
+    bool is_worth_it() const { return freed_bytes * 6 >= copied_bytes; }
+  };
+  // One for each of LayersToMerge. An error says only that it should be tried again.
+  using Done = absl::AnyInvocable<void(absl::StatusOr<std::vector<Amounts>>)>;
+
+  MergeGauge(const Context& context, ChangedBlockQueries& queries)
+      : state_(context.state), queries_(queries) {}
+
+  bool busy() const { return !queue_.empty(); }
+  void Measure(const BeginMerge& merge, Done done);
+
+ private:
+  using Bitmaps = ChangedBlockQueries::Bitmaps;
+
+  void Begin();
+  void End(absl::StatusOr<std::vector<Amounts>> result);
+  const BeginMerge& merge() const { return queue_.front().first; }
+  void FindChunks();
+  void TakeSample(const Bitmaps& data);
+  void CountNext();
+  void AskSample(const MergedLayers& layers, bool holes, absl::AnyInvocable<void(Bitmaps)> then);
+  void Ask(const std::vector<MarksOrder>& orders, absl::AnyInvocable<void(Bitmaps)> then);
+
+  const State& state_;
+  ChangedBlockQueries& queries_;
+  std::deque<std::pair<BeginMerge, Done>> queue_;  // The rest is about its first.
+  std::vector<MergedLayers> layers_;
+  uint32_t stride_ = 1;
+  std::vector<uint32_t> sample_;  // chunks
+  double scale_ = 1;              // from the sample to the whole
+  Bitmaps hidden_;                // by the layers above those that are counted next
+  std::vector<Amounts> amounts_;
+};
+
+}  // namespace storpool::metadata

@@ -1,0 +1,158 @@
+#include "lib/metadata/leader/volumes/merge_planner.h"
+
+#include <algorithm>
+#include <set>
+#include <tuple>
+#include <utility>
+
+#include "lib/metadata/leader/live/move_checks.h"
+#include "lib/metadata/state/chains/recovery.h"
+#include "lib/metadata/state/volumes/lines.h"
+#include "lib/model/cluster_level.h"
+
+namespace storpool::metadata {
+namespace {
+
+constexpr int64_t kRunningMax = 4;
+// Searches and measurements each take about a hundredth of the time at most.
+constexpr int64_t kSearchPauseMicrosPerClone = 50;
+constexpr int64_t kPausePerMeasurement = 100;
+constexpr Duration kPauseMin = Duration::Seconds(3);
+constexpr Duration kPauseMax = Duration::Seconds(600);
+
+// Lineages that have just one parent too many. A move's last parent goes by itself.
+std::vector<uint64_t> FindTooDeep(const Records& r) {
+  std::map<uint64_t, uint32_t> depths;
+  std::vector<uint64_t> found;
+  for (const auto& [parent, layer, lineage] : r.clones) {  // Parents have the lower ids.
+    const uint32_t depth = depths[lineage] = depths[parent] + 1;
+    if (depth != kForeignParentsAtRestMax + 1) continue;
+    const FillRecord* fill = r.fills.Find(lineage);
+    const auto clone = r.clones.lower_bound({lineage, 0, 0});
+    const bool has_clones = clone != r.clones.end() && std::get<0>(*clone) == lineage;
+    if (fill == nullptr || fill->done() || has_clones) found.push_back(lineage);
+  }
+  return found;
+}
+
+}  // namespace
+
+void MergePlanner::Tick(Instant now) {
+  if (state_.cluster_level() < model::kMergesLevel || state_.cluster().restoring()) return;
+  if (gauge_.busy() || is_proposing_) return;
+  if (searched_index_ != state_.records().log_index && now >= search_at_) FindCandidates(now);
+  // Depth first, since commands may wait for it; then the later lineage, whose merge may include
+  // that of its parent.
+  std::vector<std::tuple<bool, Instant, int64_t>> waiting;
+  for (const auto& [lineage, one] : candidates_) {
+    if (!one.measure_at || *one.measure_at > now) continue;
+    waiting.emplace_back(one.basis.reason != ParentMerge::DEPTH, *one.measure_at,
+                         -static_cast<int64_t>(lineage));
+  }
+  std::ranges::sort(waiting);
+  for (const auto& [is_for_space, at, negated] : waiting) {
+    Candidate& next = candidates_.at(static_cast<uint64_t>(-negated));
+    if (!MayBegin(next.merge.lineage())) continue;
+    return gauge_.Measure(next.merge, [this, &next, now](const auto& amounts) {
+      const Duration took = Duration::Nanos((context_.Now() - now).nanos() * kPausePerMeasurement);
+      next.measure_at =
+          context_.Now() + std::clamp(amounts.ok() ? took : kPauseMin, kPauseMin, kPauseMax);
+      if (!amounts.ok()) return;
+      next.measured_at = now;
+      OnMeasured(next, *amounts);
+    });
+  }
+}
+
+void MergePlanner::FindCandidates(Instant now) {
+  const Records& r = state_.records();
+  searched_index_ = r.log_index;
+  search_at_ = now + Duration::Micros(kSearchPauseMicrosPerClone * std::ssize(r.clones));
+  std::map<uint64_t, Candidate> before = std::exchange(candidates_, {});
+  const std::set<uint32_t> lost = ChainsWithLostRanges(r);
+  const auto add = [&](const BeginMerge& merge) {
+    const uint64_t lineage = merge.lineage();
+    if (lineage == 0 || r.merges.contains(lineage) || candidates_.contains(lineage)) return;
+    const Volume* user = UserOfLineage(r, lineage);
+    if (user == nullptr || HasLostRanges(r, *user, lost)) return;  // They cannot be copied.
+    Candidate candidate;
+    candidate.basis = BasisOf(merge);
+    candidate.measure_at = now;
+    if (const auto known = before.find(lineage); known != before.end()) {
+      const Candidate& old = known->second;
+      if (old.basis == candidate.basis) candidate.measure_at = old.measure_at;
+      candidate.measured_at = old.measured_at;
+      candidate.short_disk = old.short_disk;
+      candidate.amounts = old.amounts;
+    }
+    candidate.merge = merge;
+    candidates_[lineage] = std::move(candidate);
+  };
+  for (const uint64_t lineage : FindTooDeep(r)) add(MergeForDepth(r, lineage));
+  for (const auto& [parent, layer, lineage] : r.clones) add(MergeOfPrivateParents(r, lineage));
+}
+
+MergePlanner::Candidate::Basis MergePlanner::BasisOf(const BeginMerge& merge) const {
+  const Records& r = state_.records();
+  const uint64_t lineage = merge.lineage();
+  Candidate::Basis basis{merge.merge().reason(), LayersToMerge(r, lineage, merge.merge()),
+                         OldestLayer(r, lineage)};
+  const Volume* volume = r.volumes.Find(r.lines.Find(lineage)->volume());
+  if (volume == nullptr || r.layers.Find({lineage, basis.oldest_layer})->sealed()) return basis;
+  const auto attached = r.attachments.all().lower_bound({volume->id(), 0});
+  basis.next_generation = volume->next_generation();
+  basis.is_written = attached != r.attachments.all().end() && attached->first.first == volume->id();
+  return basis;
+}
+
+bool MergePlanner::MayBegin(uint64_t lineage) const {
+  const Records& r = state_.records();
+  if (!r.lines.contains(lineage) || r.merges.contains(lineage)) return false;
+  const std::vector<uint64_t> ancestors = Ancestors(r, lineage);
+  int64_t running = 0;
+  for (const auto& [other, fill] : r.merges.all()) {
+    if (fill.merge().reason() == ParentMerge::REBASE) continue;
+    running += fill.client() != 0 || fill.generation() == 0;  // One that has failed rests.
+    if (std::ranges::contains(ancestors, other) ||
+        std::ranges::contains(Ancestors(r, other), lineage)) {
+      return false;
+    }
+  }
+  return running < kRunningMax && !IsMergeHeldUp(r, lineage);
+}
+
+// For space, the longest row of parents that is worth its copy.
+void MergePlanner::OnMeasured(Candidate& candidate,
+                              const std::vector<MergeGauge::Amounts>& amounts) {
+  const Records& r = state_.records();
+  Command command;
+  BeginMerge& begin = *command.mutable_begin_merge() = candidate.merge;
+  const std::vector<MergedLayers> layers = LayersToMerge(r, begin.lineage(), begin.merge());
+  MergeGauge::Amounts sum;
+  bool is_due = false;
+  for (size_t i = 0; i < amounts.size(); ++i) {
+    sum.copied_bytes += amounts[i].copied_bytes;
+    sum.freed_bytes += amounts[i].freed_bytes;
+    if (candidate.basis.reason == ParentMerge::SPACE && !sum.is_worth_it()) continue;
+    is_due = true;
+    candidate.amounts = sum;
+    SetBaseBeneath(r, layers[i], *begin.mutable_merge());
+  }
+  candidate.short_disk = 0;
+  if (!is_due) {
+    if (!candidate.basis.is_written) candidate.measure_at.reset();
+    return;
+  }
+  const uint64_t copied_bytes = candidate.amounts.copied_bytes;
+  begin.mutable_merge()->set_copies_nothing(copied_bytes == 0);
+  if (copied_bytes > 0) {
+    candidate.short_disk = DiskShortForMerge(state_, context_.live,
+                                             r.lines.Find(begin.lineage())->table(), copied_bytes);
+  }
+  if (candidate.short_disk != 0) return;
+  is_proposing_ = true;
+  context_.propose(std::move(command),
+                   [this](const absl::StatusOr<CommandResult>&) { is_proposing_ = false; });
+}
+
+}  // namespace storpool::metadata
