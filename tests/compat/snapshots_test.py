@@ -100,7 +100,8 @@ class Snapshots(BoundCluster):
         self.assert_whole(status, "volumesStatus")
         self.assertEqual({name, clone} - set(status), set())
 
-        # In deletion it stays while its clone reads it; the package must take it for a snapshot.
+        # In deletion it stays while two clones read it; the package must take it for a snapshot.
+        api.volumeCreate({"name": "second", "parent": name})
         api.snapshotDelete(name)
         deleted = f"*{made['globalId']}"
         self.assertIn(deleted, self.snapshot_names())
@@ -111,6 +112,7 @@ class Snapshots(BoundCluster):
         self.assertIn(f"*{name}: deleted", running.cluster.ctl("volume", "quickStatus"))
 
         running.data("POST", f"VolumeRebase/{clone}", {})
+        api.volumeDelete("second")
         for task in running.cluster.ctl_json("task", "list"):
             self.assertTrue(task["name"] or task["kind"] in ("recovery", "relocator"), task)
         self.assert_whole(api.tasksList(), "tasksList")

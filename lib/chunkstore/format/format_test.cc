@@ -125,12 +125,17 @@ TEST_F(FormatTest, ADiskHasTwoThousandSegmentsWhereTheirSizeAllows) {
 }
 
 TEST_F(FormatTest, IndexEntryHoldsTheExtremes) {
-  const Version version(Epoch(kEpochMax), UINT32_MAX);
-  const IndexEntry e = IndexEntry::Make(version, IndexEntry::kHole - 1, 0xdeadbeef);
-  EXPECT_EQ(e.version(), version);
-  EXPECT_EQ(e.location(), IndexEntry::kHole - 1);
-  EXPECT_EQ(e.crc(), 0xdeadbeefu);
-  EXPECT_FALSE(e.is_hole());
+  // Locations from kInherited on are those of memory, which no entry has.
+  for (const uint64_t location : {uint64_t{0}, IndexEntry::kInherited - 2, IndexEntry::kHole}) {
+    for (const bool is_inherited : {false, true}) {
+      const Version version = Version(Epoch(kEpochMax), UINT32_MAX).Marked(is_inherited);
+      const IndexEntry e = IndexEntry::Make(version, location, 0xdeadbeef);
+      EXPECT_EQ(e.version().marked_raw(), version.marked_raw());
+      EXPECT_EQ(e.location(), location);
+      EXPECT_EQ(e.crc(), 0xdeadbeefu);
+      EXPECT_EQ(e.is_hole(), location == IndexEntry::kHole);
+    }
+  }
 }
 
 }  // namespace
