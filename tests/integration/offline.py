@@ -64,6 +64,7 @@ class DiskFile:
         return [(b["offset"], r["payload"] + (block - r["first"]) * BLOCK)
                 for b, r in self._records("entry")
                 if r["data"] and r["lineage"] < FIRST_COPY_LINEAGE
+                and "cells" not in r  # The dump also shows each cell as a batch.
                 and r["chunk"] == chunk and 0 <= block - r["first"] < r["blocks"]]
 
     def place(self, offset):
@@ -90,7 +91,7 @@ class DiskFile:
         return [self.place(one), self.place(other)]
 
     def record(self, offset):
-        """It hides that block and all behind it in its segment."""
+        """It hides that block and all behind it in its segment or cell."""
         self.rot(self._writes_of(offset)[-1][0] + 100)
         return [self.place(offset)]
 
