@@ -169,7 +169,7 @@ std::string WhyLayerStays(const metadata::Leader& leader, uint64_t lineage, uint
                           const std::string& project) {
   const metadata::State& state = leader.state();
   if (state.Clones(lineage, layer) == 0) return "it is being removed";
-  const std::string read = absl::StrCat("read by ", ReadersOf(state, lineage, layer, project));
+  std::string read = absl::StrCat("read by ", ReadersOf(state, lineage, layer, project));
   if (!metadata::IsOnlyForOneClone(state.records(), lineage, layer)) return read;
   const uint64_t clone = FirstCloneOf(state, lineage, layer);
   if (metadata::IsMergeHeldUp(state.records(), clone)) return read + ", which is moving";

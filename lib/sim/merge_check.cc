@@ -28,6 +28,7 @@ std::string WorkInState(const metadata::State& state) {
 std::string MergeThatIsDue(Cluster& cluster) {
   std::vector<metadata::BeginMerge> merges;
   const metadata::Records& records = cluster.metadata().leader().state().records();
+  merges.reserve(records.clones.size());
   for (const auto& [parent, layer, lineage] : records.clones) {
     merges.push_back(metadata::MergeOfPrivateParents(records, lineage));
   }
