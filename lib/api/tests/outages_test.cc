@@ -69,7 +69,7 @@ class OutagesTest : public SetupTest {
   }
   std::multiset<uint32_t> Copiers() {
     std::multiset<uint32_t> clients;
-    for (const auto& [lineage, fill] : cluster.state().fills()) clients.insert(fill.client());
+    for (const auto& [lineage, fill] : cluster.state().merges()) clients.insert(fill.client());
     return clients;
   }
   void Complain(uint32_t client, uint32_t node) {
