@@ -58,7 +58,6 @@ void MergePlanner::Tick(Instant now) {
       next.measure_at =
           context_.Now() + std::clamp(amounts.ok() ? took : kPauseMin, kPauseMin, kPauseMax);
       if (!amounts.ok()) return;
-      next.measured_at = now;
       OnMeasured(next, *amounts);
     });
   }
@@ -81,7 +80,6 @@ void MergePlanner::FindCandidates(Instant now) {
     if (const auto known = before.find(lineage); known != before.end()) {
       const Candidate& old = known->second;
       if (old.basis == candidate.basis) candidate.measure_at = old.measure_at;
-      candidate.measured_at = old.measured_at;
       candidate.short_disk = old.short_disk;
       candidate.amounts = old.amounts;
     }

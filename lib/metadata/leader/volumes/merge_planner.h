@@ -31,7 +31,6 @@ class MergePlanner {
     BeginMerge merge;
     Basis basis;
     std::optional<Instant> measure_at;  // none: it is not due, and that cannot change by itself
-    Instant measured_at;                // when its last complete measurement began
     uint32_t short_disk = 0;            // it is due, but this disk has no room for it
     MergeGauge::Amounts amounts;        // of what is due
   };
