@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "absl/functional/any_invocable.h"
+#include "google/protobuf/io/coded_stream.h"
+#include "google/protobuf/io/zero_copy_stream_impl_lite.h"
 #include "lib/base/check.h"
 #include "lib/control/followed_history.h"
 
@@ -16,6 +18,18 @@ constexpr Duration kSilence = Duration::Seconds(2);  // then another daemon may 
 constexpr Duration kVisitEvery = Duration::Seconds(2);
 constexpr Duration kVisitInDoubtEvery = Duration::Millis(750);
 constexpr Duration kPauseAfterRefusal = Duration::Seconds(1);
+
+// The bytes go into the trace, and by default the order of a map differs between processes.
+std::string BytesOf(const google::protobuf::MessageLite& message) {
+  std::string bytes;
+  {
+    google::protobuf::io::StringOutputStream stream(&bytes);
+    google::protobuf::io::CodedOutputStream coded(&stream);
+    coded.SetSerializationDeterministic(true);
+    SP_CHECK(message.SerializeToCodedStream(&coded));
+  }
+  return bytes;
+}
 
 }  // namespace
 
@@ -111,12 +125,12 @@ class ControlNetwork::Link final : public control::MetadataLink {
   }
   void Send(const ToMetadata& message) override {
     if (!up_ || peer_ == nullptr) return;
-    if (!message.has_register_()) return peer_->OnMessage(message.SerializeAsString());
+    if (!message.has_register_()) return peer_->OnMessage(BytesOf(message));
     ToMetadata hello = message;
     hello.mutable_register_()->set_knows_alive(has_others());
     if (network_.reports_hosts_) hello.mutable_register_()->set_host(host_);
     history_.Complete(*hello.mutable_register_());
-    peer_->OnMessage(hello.SerializeAsString());
+    peer_->OnMessage(BytesOf(hello));
   }
 
   // The other end is gone: this one hears of it in its turn.
@@ -147,7 +161,7 @@ class ControlNetwork::Link final : public control::MetadataLink {
     visitor_->owner_ = this;
     visitor_->at_ = place->first;
     visitor_->peer_ = new PeerEnd(network_, *visitor_, place->first, place->second);
-    visitor_->peer_->OnMessage(history_.Visit().SerializeAsString());
+    visitor_->peer_->OnMessage(BytesOf(history_.Visit()));
   }
   void OnVisited(const std::string& host, const FromMetadata& message) {
     if (!message.has_side()) return;
@@ -245,9 +259,8 @@ ControlNetwork::PeerEnd::PeerEnd(ControlNetwork& network, Link& link, std::strin
 
 void ControlNetwork::PeerEnd::Send(const FromMetadata& message) {
   if (link_ == nullptr) return;
-  link_->to_link_->Push(
-      [link = link_, bytes = message.SerializeAsString()] { link->Receive(bytes); },
-      network_.LatenessOf(kMetadata, link_->host_));
+  link_->to_link_->Push([link = link_, bytes = BytesOf(message)] { link->Receive(bytes); },
+                        network_.LatenessOf(kMetadata, link_->host_));
 }
 
 bool ControlNetwork::PeerEnd::is_authenticated() const {
