@@ -135,6 +135,7 @@ bool ChainHost::WaitsForTrims(const chain::Reserve& ask) {
 
 void ChainHost::Do(chain::Reserve&& e) {
   const bool is_for_entry = e.purpose == chain::RoomFor::kSyncEntry;
+  if (!is_for_entry) e.bytes = std::min(e.bytes, disk_.PieceBytesMax());
   const bool granted = disk_.store().Reserve(e.bytes) || (is_for_entry && disk_.Overbook(e.bytes));
   if (!granted && WaitsForTrims(e)) return;
   chain::RoomAnswer answer{e, granted};

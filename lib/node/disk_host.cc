@@ -274,6 +274,12 @@ uint64_t DiskHost::LoanBytes() const {
   return std::min<uint64_t>(share, kRequestBytesMax);
 }
 
+// A quarter of a chain's share, so that reservations do not fill a small disk.
+uint64_t DiskHost::PieceBytesMax() const {
+  const uint64_t part = store_->usage().free_bytes / chains_.size() / 4;
+  return std::max(part / kCreditPieceBytesMin, uint64_t{1}) * kCreditPieceBytesMin;
+}
+
 uint64_t DiskHost::BorrowedByResyncs() const {
   uint64_t bytes = 0;
   for (const auto& [chain, host] : chains_) bytes += host->replica().sync_borrowed_bytes();

@@ -104,6 +104,8 @@ class DiskHost : private chunkstore::StoreEvents {
   TrimWait& trim_wait() { return trim_wait_; }
   // What each chain may have on loan when the disk is full (4.11).
   uint64_t LoanBytes() const;
+  // The most that a chain reserves at a time.
+  uint64_t PieceBytesMax() const;
   // Reserves space that is promised but unused, up to half of the loan. Otherwise the idle credits
   // of chains that were resynced first could keep the others out for good (4.11).
   bool Overbook(uint64_t size_bytes);
