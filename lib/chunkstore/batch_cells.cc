@@ -21,8 +21,8 @@ void BatchCells::Offer(const Part& part) {
   parts_[offered_++] = part;
 }
 
-void BatchCells::Take(SegmentTable& segments, bool may_open_segment) {
-  for (; taken_ < offered_; ++taken_) {
+void BatchCells::Take(SegmentTable& segments, bool may_open_segment, uint32_t held_segments_max) {
+  for (; taken_ < offered_ && segments.cells().held_segments() < held_segments_max; ++taken_) {
     Part& part = parts_[taken_];
     const std::optional<CellPlace> cell =
         segments.TakeCell(part.blocks, taken_ + 1 < offered_, may_open_segment);

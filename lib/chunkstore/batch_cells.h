@@ -31,9 +31,10 @@ class BatchCells {
 
   void Reset() { offered_ = taken_ = 0; }
   void Offer(const Part& part);
-  bool has_offers() const { return offered_ > 0; }
-  // Gives the parts cells as far as there are any. Their blocks are then held.
-  void Take(SegmentTable& segments, bool may_open_segment);
+  uint32_t offered() const { return offered_; }
+  // Gives the parts cells as far as there are any. Their blocks are then held; it stops when
+  // `held_segments_max` segments of cells have such blocks.
+  void Take(SegmentTable& segments, bool may_open_segment, uint32_t held_segments_max);
   std::span<const Part> taken() const { return std::span(parts_).first(taken_); }
   uint32_t blocks() const;
 

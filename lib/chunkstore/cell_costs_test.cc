@@ -8,6 +8,9 @@ namespace {
 
 class CellCostsTest : public testing::Test {
  protected:
+  explicit CellCostsTest(uint64_t disk_mibs = 1600)
+      : medium_({.size_bytes = disk_mibs << 20, .can_discard = true}) {}
+
   void Fill(uint64_t percent) {
     store_.Format();
     store_.Open(1, kBudgetBytesMin);
@@ -34,7 +37,18 @@ class CellCostsTest : public testing::Test {
     return cost;
   }
 
-  SparseMedium medium_{{.size_bytes = uint64_t{1600} << 20, .can_discard = true}};
+  // At random in the first `area_mibs`, faster than garbage is collected.
+  double Flood(uint32_t blocks, uint64_t area_mibs, uint64_t total_mibs) {
+    const uint64_t before = store_.device().counters().bytes_written;
+    for (uint64_t done = 0; done < total_mibs * kRequestBlocksMax; done += blocks) {
+      store_.Write(random_.Below(area_mibs * kRequestBlocksMax / blocks) * blocks, blocks);
+      if (done % (8 * kRequestBlocksMax) == 0) store_.Finish();
+    }
+    return static_cast<double>(store_.device().counters().bytes_written - before) /
+           static_cast<double>(total_mibs << 20);
+  }
+
+  SparseMedium medium_;
   SparseStore store_{medium_};
   Random random_{1};
   uint64_t mibs_ = 0;
@@ -55,6 +69,20 @@ TEST_F(CellCostsTest, AfterSmallWritesLargeOnesBecomeCheapAgain) {
   Overwrite("second", kRequestBlocksMax);
   EXPECT_LE(Overwrite("third", kRequestBlocksMax), 1.05);
 }
+
+class CellCostsOfLargerDiskTest : public CellCostsTest, public testing::WithParamInterface<int> {
+ protected:
+  CellCostsOfLargerDiskTest() : CellCostsTest(8192) {}
+};
+
+TEST_P(CellCostsOfLargerDiskTest, LargeWritesToOneAreaOfAnAgedDiskBecomeCheap) {
+  Fill(GetParam());
+  ASSERT_GT(Flood(16, mibs_, mibs_ / 3), 2.0);
+  Flood(kRequestBlocksMax, 128, 6144);
+  EXPECT_LE(Flood(kRequestBlocksMax, 128, 2048), 1.10);
+}
+
+INSTANTIATE_TEST_SUITE_P(PercentFull, CellCostsOfLargerDiskTest, testing::Values(90, 97));
 
 }  // namespace
 }  // namespace storpool::chunkstore

@@ -164,9 +164,19 @@ std::optional<uint32_t> ChunkStoreImpl::TakeSegment(const Batch& batch) {
   return segment;
 }
 
+// While clients are faster than the cleaner, the log would take each segment that it frees, and
+// large writes would never get cells. Waiting is safe only on a disk with much garbage.
+bool ChunkStoreImpl::WaitsForCells(const Batch& batch) const {
+  if (!cleaner_.busy() || batch.cells.offered() <= core_.segments.cells().free_count())
+    return false;
+  const Room room = core_.room();
+  return core_.segments.free_count() <= room.kept_segments() &&
+         core_.segments.cells().held_segments() < room.spare_segments();
+}
+
 bool ChunkStoreImpl::MaySeal(const Batch& batch) {
-  if (batch.owner != &core_.log() || (!checkpointer_.HoldsLog() && !settler_.HoldsLog()))
-    return true;
+  if (batch.owner != &core_.log()) return true;
+  if (!checkpointer_.HoldsLog() && !settler_.HoldsLog() && !WaitsForCells(batch)) return true;
   LetLogWait();
   return false;
 }
@@ -198,13 +208,19 @@ void ChunkStoreImpl::BeforeSeal(Batch& batch) {
   }
 }
 
-// A pending entry in a cell keeps an old segment from being cleaned, so clients get none when space
-// is short. Survivors that fill free cells empty their victim without taking a segment.
+// A pending entry in a cell keeps an old segment from being cleaned, so when space is short only a
+// small part of the garbage may be held up like that. Survivors that fill free cells empty their
+// victim without taking a segment.
 void ChunkStoreImpl::TakeCells(Batch& batch) {
   const uint32_t free = core_.segments.free_count();
-  const bool is_of_log = batch.owner == &core_.log();
-  if (is_of_log && free <= core_.room().hurry_segments()) return;
-  batch.cells.Take(core_.segments, is_of_log || core_.has_spare_segments());
+  if (batch.owner == &core_.log()) {
+    const Room room = core_.room();
+    cleaner_.NoteCellsAsked(batch.cells.offered());
+    batch.cells.Take(core_.segments, free > room.kept_segments(),
+                     free > room.hurry_segments() ? UINT32_MAX : room.spare_segments());
+  } else {
+    batch.cells.Take(core_.segments, core_.has_spare_segments(), UINT32_MAX);
+  }
   if (core_.segments.free_count() == free) return;
   cleaner_.Kick();
   core_.Wake();

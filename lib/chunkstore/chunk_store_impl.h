@@ -165,6 +165,7 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   uint64_t AppendFixed(RecordKind kind, const Body& body);
 
   uint32_t SegmentsToLeave(const Batch& batch) const;
+  bool WaitsForCells(const Batch& batch) const;
   void LetLogWait();
   void OnClientsWrote(uint64_t bytes);
   void ApplyBatch(const Batch& batch);

@@ -15,6 +15,8 @@ constexpr uint32_t kLeastGain = 24;
 // One walk over so many segments gives one victim more.
 constexpr uint32_t kSegmentsPerVictim = 2048;
 constexpr uint32_t kRoundsWithoutGainMax = 8;
+// Large writes need at most so many rounds' worth of empty cells until a checkpoint frees more.
+constexpr uint64_t kRoundsOfCellsMax = 3;
 
 }  // namespace
 
@@ -93,6 +95,9 @@ Task Cleaner::MakeSpace() {
   tried_.assign(segments.size(), false);
   not_empty_.clear();
   if (segments.free_count() <= core_.room().hurry_segments()) core_.segments.CloseCells();
+  const uint64_t round_cells =
+      uint64_t{core_.room().round_segments()} * segments.cells().segment_cells();
+  cells_asked_ = std::min(cells_asked_ * 7 / 8, kRoundsOfCellsMax * round_cells);
   survivors_.BeginRound();
   const uint64_t retired = core_.index.patches_retired();
   while (core_.ok() && !core_.stopping()) {
@@ -169,18 +174,27 @@ bool Cleaner::MayClean(uint32_t segment) const {
          live + blocks / kLeastGain < blocks && s.unreadable_blocks == 0;
 }
 
+// Then they are no garbage: the next large writes would turn the freed segment into cells again.
+bool Cleaner::AreEmptyCellsNeeded() const {
+  const CellTable& cells = core_.segments.cells();
+  return cells_asked_ > 0 && cells.free_count() + cells.emptied_count() <= cells_asked_;
+}
+
 // The highest (1 - u) age^0.7 / (1 + u), age in segments opened since; when room is short simply
 // the emptiest.
 Task Cleaner::ChooseVictims() {
   const SegmentTable& segments = core_.segments;
   const bool short_of_room = segments.free_count() <= core_.room().kept_segments();
+  const bool spares_cells = AreEmptyCellsNeeded();
   const size_t count = 1 + segments.size() / kSegmentsPerVictim;
   std::vector<std::pair<float, uint32_t>> best;  // a heap, the worst of them on top
   for (uint32_t i = 0; i < segments.size(); ++i) {
     if (i % 256 == 255) co_await core_.Pace(64);
     if (!MayClean(i)) continue;
-    const float u =
-        static_cast<float>(segments.LiveBlocks(i)) / static_cast<float>(segments.segment_blocks());
+    uint32_t needed = segments.LiveBlocks(i);
+    if (spares_cells && segments[i].has_cells)
+      needed += segments.cells().CountEmpty(i) * kCellBlocks;
+    const float u = static_cast<float>(needed) / static_cast<float>(segments.segment_blocks());
     const auto age = static_cast<float>(segments.last_sequence() - segments[i].sequence + 1);
     const float score = short_of_room ? 1 - u : (1 - u) * std::pow(age, 0.7F) / (1 + u);
     if ((best.size() == count && score <= best.front().first) || tried_[i]) continue;

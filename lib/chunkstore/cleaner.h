@@ -37,6 +37,7 @@ class Cleaner {
   bool busy() const { return kicked_; }
   // What it is yet to free; 0 while it rests.
   uint64_t LeftBytes() const;
+  void NoteCellsAsked(uint32_t cells) { cells_asked_ += cells; }  // by clients
 
  private:
   struct Victim {
@@ -52,6 +53,7 @@ class Cleaner {
   bool IsCheckpointWorthwhile(const Room& room) const;
   bool HasRoomForVictim(const Room& room) const;
   bool MayClean(uint32_t segment) const;
+  bool AreEmptyCellsNeeded() const;
   Task ChooseVictims();
   void SetAside(uint32_t victim);
 
@@ -64,6 +66,7 @@ class Cleaner {
   bool kicked_ = false;
   std::optional<uint64_t> gave_up_at_;  // SegmentTable::changes() then
   std::vector<uint32_t> chosen_;        // the best last
+  uint64_t cells_asked_ = 0;            // lately: each round forgets a part
   // Of this round. One on a large drive has tens of thousands of victims: none walks over them.
   uint32_t tried_count_ = 0;
   std::vector<bool> tried_;  // by segment

@@ -281,6 +281,39 @@ BENCHMARK(BM_LargeWrites)
     ->ArgsProduct({{70, 90}, {0, 1}, {0}})
     ->ArgsProduct({{70}, {0, 1}, {1}});
 
+// Per cent that are filled; whether it has cells. After ageing by writes of 64 KiB, one GiB gets
+// random MiBs. Reports the bytes written per byte for each 16 GiB of them.
+void BM_LargeWritesToOneArea(benchmark::State& state) {
+  SparseMedium medium(DriveOf(uint64_t{64} << 30));
+  SparseStore store(medium);
+  store.Format();
+  store.Open(1);
+  state.range(1) != 0 ? store.store().AllowCells() : store.store().UpgradeFormat();
+  store.Rest();
+  const uint64_t mibs = store.store().usage().usable_bytes / 100 * state.range(0) >> 20;
+  Random random(1);
+  const auto write = [&](uint32_t blocks, uint64_t area_mibs, uint64_t total_mibs) {
+    const uint64_t before = store.device().counters().bytes_written;
+    for (uint64_t done = 0; done < total_mibs * kRequestBlocksMax; done += blocks) {
+      store.Write(random.Below(area_mibs * kRequestBlocksMax / blocks) * blocks, blocks);
+      if (done % (8 * kRequestBlocksMax) == 0) store.Finish();
+    }
+    return static_cast<double>(store.device().counters().bytes_written - before) /
+           static_cast<double>(total_mibs << 20);
+  };
+  Fill(store, mibs * kRequestBlocksMax);
+  state.counters["ageing"] = write(16, mibs, mibs / 3);
+  for (auto _ : state) {
+    for (const char* part : {"1st", "2nd", "3rd"}) {
+      state.counters[part] = write(kRequestBlocksMax, 1024, 16384);
+    }
+  }
+}
+BENCHMARK(BM_LargeWritesToOneArea)
+    ->Iterations(1)
+    ->Unit(benchmark::kSecond)
+    ->ArgsProduct({{70, 90, 97}, {0, 1}});
+
 // Returns the device requests for each MiB, from a sample of the volume.
 double ReadsPerMib(SparseStore& store, uint64_t mibs) {
   constexpr int kSamples = 1000;

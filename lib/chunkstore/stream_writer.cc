@@ -195,7 +195,7 @@ bool StreamWriter::Seal(Batch& batch) {
   if (const uint32_t padding = PaddingOf(batch); padding > 0) {
     batch.writer.Add(RecordKind::kPadding, padding - sizeof(RecordHeader));
   }
-  if (batch.cells.has_offers()) host_.TakeCells(batch);
+  if (batch.cells.offered() > 0) host_.TakeCells(batch);
   const BatchName before = last_;
   FillHeader(batch);
   if (first) {

@@ -33,12 +33,20 @@ CellTable::Row& CellTable::Change(uint32_t segment) {
   return (*page)[segment % kPageRows];
 }
 
+uint32_t CellTable::CountEmpty(uint32_t segment) const {
+  const Row& row = (*this)[segment];
+  if (row.is_retired || !row.is_counted) return 0;
+  return static_cast<uint32_t>(
+      std::ranges::count(std::span(row.indexed_blocks).first(segment_cells_), 0));
+}
+
 void CellTable::Add(uint32_t segment) {
   Change(segment) = {.has_cells = true};
   Free(segment, AllCells(segment_cells_));
 }
 
 void CellTable::Restore(const CellRow& stored, uint32_t held_blocks) {
+  SetHeld(stored.segment, held_blocks);
   Change(stored.segment) = {.indexed_blocks = stored.indexed_blocks,
                             .used = AllCells(segment_cells_),
                             .held_blocks = held_blocks,
@@ -66,6 +74,7 @@ void CellTable::Retire(uint32_t segment) {
 
 void CellTable::Remove(uint32_t segment) {
   Retire(segment);
+  SetHeld(segment, 0);
   Change(segment).has_cells = false;
 }
 
@@ -90,6 +99,11 @@ void CellTable::DropIndexed(uint32_t segment, uint32_t offset_bytes) {
   } else if (--*count == 0 && !row.is_retired) {
     ++emptied_count_;
   }
+}
+
+void CellTable::SetHeld(uint32_t segment, uint32_t blocks) {
+  if (std::exchange(Change(segment).held_blocks, blocks) > 0) --held_segments_;
+  if (blocks > 0) ++held_segments_;
 }
 
 // Cells that were written together tend to die together, so pairs stay pairs.

@@ -52,11 +52,15 @@ class CellTable {
   uint64_t free_count() const { return free_count_; }
   // An estimate of the cells that a checkpoint would free.
   uint64_t emptied_count() const { return emptied_count_; }
+  uint32_t held_segments() const { return held_segments_; }  // that have held blocks
   uint64_t memory_bytes() const;
   // Of a segment that has cells.
   const Row& operator[](uint32_t segment) const {
     return (*pages_[segment / kPageRows])[segment % kPageRows];
   }
+
+  // Cells without indexed blocks that large writes may get.
+  uint32_t CountEmpty(uint32_t segment) const;
 
   // A free segment gets cells, all free.
   void Add(uint32_t segment);
@@ -70,7 +74,7 @@ class CellTable {
   // `offset_bytes`: of the block, in its segment.
   void AddIndexed(uint32_t segment, uint32_t offset_bytes);
   void DropIndexed(uint32_t segment, uint32_t offset_bytes);
-  void SetHeld(uint32_t segment, uint32_t blocks) { Change(segment).held_blocks = blocks; }
+  void SetHeld(uint32_t segment, uint32_t blocks);
 
   // If free_count() is not zero. With `wants_two`, the next call gives the cell behind it if it
   // can.
@@ -101,6 +105,7 @@ class CellTable {
   size_t durable_ = 0;              // so many of them by a durable checkpoint
   uint64_t free_count_ = 0;
   uint64_t emptied_count_ = 0;
+  uint32_t held_segments_ = 0;
 };
 
 }  // namespace storpool::chunkstore
