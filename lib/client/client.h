@@ -301,6 +301,7 @@ class Client final : private control::MetadataLink::Handler,
   // Kept until metadata says that the snapshot is over.
   std::map<std::pair<uint64_t, SessionKey>, SnapshotReleased> released_;
   std::map<VolumeId, Fill> fills_in_order_;
+  std::deque<std::pair<VolumeId, uint32_t>> stopped_fills_;  // with their generations
   std::vector<std::unique_ptr<FillSession>> ended_fills_;  // as ended_
 
   std::set<std::string> followed_;  // names of sections

@@ -1,4 +1,5 @@
 // Promotions in the background, as metadata orders them (design 9.4).
+#include <algorithm>
 #include <iterator>
 
 #include "absl/strings/str_cat.h"
@@ -9,16 +10,24 @@
 namespace storpool::client {
 namespace {
 
+// Metadata notes a stop within moments, so only the latest ones can be ordered again.
+constexpr size_t kStoppedFillsMax = 256;
+
 void RunAsOrdered(const FillOrder& order, FillSession& session) {
   if (order.cluster_level() >= model::kRecoveryLevel) session.volume().set_seeks();
   if (order.cluster_level() >= model::kWriteClaimsLevel) session.volume().set_claims();
   session.Run({.bytes_per_second = order.bytes_per_second(), .waits = order.waits()});
 }
 
-FillReport ReportOfFill(const FillOrder& order, FillSession& session) {
+FillReport ReportOfFill(const FillOrder& order) {
   FillReport report;
   report.set_volume(order.volume());
   report.set_generation(order.generation());
+  return report;
+}
+
+FillReport ReportOfFill(const FillOrder& order, FillSession& session) {
+  FillReport report = ReportOfFill(order);
   report.set_next(session.next());
   report.set_done(session.done());
   const absl::Status& ended = session.volume().ended();
@@ -54,8 +63,16 @@ void Client::OnFillOrder(const FillOrder& order) {
     EndFill(it->second, absl::CancelledError("metadata has ended the fill"));
     fills_in_order_.erase(it);
   }
-  fills_in_order_[volume].order = order;
-  StartFills();
+  Fill& fill = fills_in_order_[volume];
+  fill.order = order;
+  if (!std::ranges::contains(stopped_fills_, std::pair(volume, order.generation()))) {
+    return StartFills();
+  }
+  // Nodes would take its requests for those of its first run.
+  fill.over = true;
+  fill.last_report = ReportOfFill(order);
+  fill.last_report->set_error("it was interrupted");
+  SayFilled(fill);
 }
 
 // By its lineage: the volume may be gone.
@@ -65,6 +82,8 @@ void Client::StopFill(const FillOrder& order) {
     const FillOrder& running = it->second.order;
     if (running.line().lineage() == order.line().lineage() &&
         running.generation() <= order.generation()) {
+      if (stopped_fills_.size() == kStoppedFillsMax) stopped_fills_.pop_front();
+      stopped_fills_.emplace_back(it->first, running.generation());
       EndFill(it->second, absl::CancelledError("metadata has ended the fill"));
       fills_in_order_.erase(it);
     }

@@ -243,6 +243,17 @@ TEST_F(ClientSnapshotTest, AFillReportsUntilItIsStoppedAndNeverBeginsTwice) {
   reports();
   reactor.AdvanceBy(Duration::Seconds(1));
   EXPECT_EQ(reports().size(), 0u);
+  order.set_stop(false);  // by a leader that does not know of the stop
+  order.set_volume(5);
+  for (const uint32_t generation : {9u, 10u}) {
+    order.set_generation(generation);
+    link.handler->OnLinkMessage(message);
+    reactor.RunUntilIdle();
+    list = reports();
+    ASSERT_EQ(list.size(), 1u);
+    EXPECT_EQ(list[0].done(), generation == 10);
+    EXPECT_EQ(list[0].error().empty(), generation == 10);
+  }
 }
 
 }  // namespace

@@ -144,6 +144,11 @@ void Fills::Decide() {
     if (over) SendStop(order.first, order.second.client, order.second.generation);
     return over;
   });
+  for (const auto& [lineage, merge] : state_.merges()) {  // One that is held up gets a new session.
+    const auto fill = runnable.find(lineage);
+    const bool runs = fill != runnable.end() && fill->second == &merge;
+    if (!runs && merge.client() != 0) Change(merge, 0, 0, 0, false);
+  }
   std::set<uint32_t> short_disks;
   if (!state_.fills().empty()) short_disks = DisksShortOfSpace(state_, context_.live);
   for (const auto& [lineage, record] : runnable) {
