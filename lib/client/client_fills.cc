@@ -106,7 +106,7 @@ void Client::StartFills() {
                                           : AncestryOf(directory_, lineage, LayerId());
     if (!FollowLines(lineage, lines)) continue;
     identity.session = {volume, options_.id, Generation(order.generation())};
-    identity.name = absl::StrCat("#", volume.value());
+    identity.name = absl::StrCat("#", order.merges() ? order.line().volume() : volume.value());
     identity.lineage = lineage;
     fill.session = std::make_unique<FillSession>(context_, std::move(identity),
                                                  static_cast<VolumeEvents&>(*this), order.first(),

@@ -19,6 +19,8 @@ struct ParentStep {
   uint32_t count = 0;          // 0: the ancestor ends before all that is looked for
   wire::ReadAnswer answer;
   uint64_t chain_changed = 0;  // ChainSession::changed() when it answered
+  absl::Status loss;           // in place of an answer: the range has a lost block
+  uint32_t runs_end = 0;       // not 0: so missing blocks are asked for run by run, up to here
 };
 
 struct ParentRead : ListNode<ParentRead> {

@@ -259,8 +259,11 @@ class Volume final : public block::BlockDevice,
   void NoteHere(ChunkIndex chunk, bool nothing);
   ParentRead& ParentsOf(Request* own);
   void AskParents(ParentRead& read);
+  void AskParent(ParentRead& read, size_t level);
+  bool TakeRunByRun(ParentRead& read);
   void OnParentAnswer(Request* request, const wire::ReadAnswer& answer);
   void UseParents(ParentRead& read);
+  void TakeAnswer(ParentRead& read, const ParentStep& step, size_t level);
   bool UseParent(ParentRead& read, const ParentStep& step, size_t level);
   size_t BaseLevel() const;
   void DropSteps(ParentRead& read);

@@ -65,19 +65,48 @@ void Volume::AskParents(ParentRead& read) {
     step.first = wanted.first;
     step.count = static_cast<uint32_t>(std::min<uint64_t>(wanted.end(), visible) -
                                        std::min<uint64_t>(wanted.first, visible));
-    if (step.count == 0) continue;
-    Request* request = context_.requests.Take();
-    step.request = request;
-    request->volume = this;
-    request->kind = read.own->kind;
-    request->parents = &read;
-    request->level = static_cast<uint8_t>(level);
-    request->part = {.chunk = part.chunk,
-                     .first_sector = (blocks.first + step.first) * kSectorsPerBlock,
-                     .sectors = step.count * kSectorsPerBlock};
-    request->chain = &SessionOf(level, part.chunk);
-    request->chain->Add(request);
+    if (step.count > 0) AskParent(read, level);
   }
+}
+
+void Volume::AskParent(ParentRead& read, size_t level) {
+  ParentStep& step = read.steps[level - 1];
+  const Part& part = read.own->part;
+  Request* request = context_.requests.Take();
+  step.request = request;
+  request->volume = this;
+  request->kind = read.own->kind;
+  request->parents = &read;
+  request->level = static_cast<uint8_t>(level);
+  request->part = {.chunk = part.chunk,
+                   .first_sector = (part.blocks().first + step.first) * kSectorsPerBlock,
+                   .sectors = step.count * kSectorsPerBlock};
+  request->chain = &SessionOf(level, part.chunk);
+  request->chain->Add(request);
+}
+
+// For the next step, whose range has a lost block. A nearer layer may hide that, so only the
+// missing blocks are asked for again. False: it waits for an answer, or the read has failed.
+bool Volume::TakeRunByRun(ParentRead& read) {
+  const size_t level = read.used + 1;
+  ParentStep& step = read.steps[level - 1];
+  if (step.runs_end == 0) {
+    step.runs_end = step.first + step.count;
+    step.loss = absl::OkStatus();
+  } else if (!step.loss.ok()) {
+    FinishPart(read.own, absl::Status(step.loss));
+    return false;
+  } else {
+    TakeAnswer(read, step, level);
+    step.first += step.count;
+  }
+  while (step.first < step.runs_end && !read.missing.Has(step.first)) ++step.first;
+  step.count = 0;
+  while (step.first + step.count < step.runs_end && read.missing.Has(step.first + step.count)) {
+    ++step.count;
+  }
+  if (step.count > 0) AskParent(read, level);
+  return step.count == 0;
 }
 
 void Volume::OnParentAnswer(Request* request, const wire::ReadAnswer& answer) {
@@ -94,11 +123,14 @@ void Volume::OnParentAnswer(Request* request, const wire::ReadAnswer& answer) {
     failed = TakeRefusal(request, answer.result);
     if (!failed.has_value()) return;
   }
-  if (failed.has_value()) return EndPart(request, *failed);
+  const bool may_be_hidden = answer.result != wire::Result::kOk && failed.has_value() &&
+                             absl::IsDataLoss(*failed) && request->kind != RequestKind::kStates;
+  if (failed.has_value() && !may_be_hidden) return EndPart(request, *failed);
   request->chain->End(request);
   ParentStep& step = read.steps[request->level - 1u];
   step.request = nullptr;
   step.answer = answer;
+  if (may_be_hidden) step.loss = *std::move(failed);
   step.chain_changed = request->chain->changed();
   context_.requests.Return(request);
   UseParents(read);
@@ -114,9 +146,11 @@ void Volume::UseParents(ParentRead& read) {
       if (read.steps[read.used].chain_changed > read.own->first_sent) {
         return RestartParentRead(&read);
       }
+      const ParentStep& step = read.steps[read.used];
+      if ((!step.loss.ok() || step.runs_end != 0) && !TakeRunByRun(read)) return;
       const size_t level = ++read.used;
       const BlockBits sought = read.missing;
-      const bool lacks_blocks = UseParent(read, read.steps[level - 1], level);
+      const bool lacks_blocks = UseParent(read, step, level);
       if (level >= BaseLevel()) {
         if (!lacks_blocks) return FinishPart(read.own, absl::OkStatus());
       } else if (read.own->fill == nullptr) {
@@ -131,21 +165,23 @@ void Volume::UseParents(ParentRead& read) {
   }
 }
 
+void Volume::TakeAnswer(ParentRead& read, const ParentStep& step, size_t level) {
+  const Part& part = read.own->part;
+  const uint64_t start =
+      uint64_t{part.chunk.value()} * kChunkBytes + uint64_t{part.blocks().first} * kBlockBytes;
+  const uint64_t size = lines_.lines[level].size_bytes;
+  ReadSink sink = SinkOf(*read.own);
+  TakeParents(step.answer, step.first, lines_.lines[level].has_parent,
+              size > start ? size - start : 0, read.missing, sink);
+}
+
 // False if nothing is missing any more.
 bool Volume::UseParent(ParentRead& read, const ParentStep& step, size_t level) {
-  const BlockRange blocks = read.own->part.blocks();
-  const uint64_t start =
-      uint64_t{read.own->part.chunk.value()} * kChunkBytes + uint64_t{blocks.first} * kBlockBytes;
-  const uint64_t size = lines_.lines[level].size_bytes;
-  const bool has_parent = lines_.lines[level].has_parent;
-  ReadSink sink = SinkOf(*read.own);
-  if (step.count > 0) {
-    TakeParents(step.answer, step.first, has_parent, size > start ? size - start : 0, read.missing,
-                sink);
-  }
+  if (step.count > 0) TakeAnswer(read, step, level);
   // Beyond the end of an ancestor there are zeroes.
-  for (uint32_t i = 0; i < blocks.count; ++i) {
-    if (!read.missing.Has(i) || (i >= step.first && i < step.first + step.count)) continue;
+  ReadSink sink = SinkOf(*read.own);
+  for (uint32_t i = step.first + step.count; i < read.own->part.blocks().count; ++i) {
+    if (!read.missing.Has(i)) continue;
     read.missing.Clear(i);
     sink.Zero(i);
   }
