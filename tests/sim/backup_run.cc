@@ -8,6 +8,8 @@
 #include "absl/strings/str_join.h"
 #include "lib/backup/repository/pack.h"
 #include "lib/backup/state/jobs.h"
+#include "lib/model/cluster_level.h"
+#include "lib/sim/merge_check.h"
 
 namespace storpool::sim {
 namespace {
@@ -51,6 +53,7 @@ BackupRun::BackupRun(uint64_t seed, BackupBug bug, bool is_verbose)
         "rollbacks", "cloned-cluster", "clock-jumps", "bridge-kills", "overlaps"}) {
     if (random_.OneIn(2, 5)) faults_.insert(fault);
   }
+  if (seed % 4 == 1) faults_.insert("merges");
 }
 
 // It draws from the site's own numbers, so that it does the same for the copy.
@@ -138,6 +141,37 @@ void BackupRun::Write(Member& member) {
   using Op = backup::Transfer::Op;
   member.site->Change(backup::ByGlobalId(id), random_.OneIn(1, 5) ? Op::kZero : Op::kWrite,
                       member.volumes[id]);
+  if (Has("merges")) ChangeAndRevert(member, id);
+}
+
+// It leaves the contents as they were, but in a deleted snapshot that the volume reads.
+void BackupRun::ChangeAndRevert(Member& member, const std::string& id) {
+  backup::Cluster& admin = member.site->admin();
+  const std::string volume = backup::ByGlobalId(id);
+  const auto snapshot = [&] {
+    SnapshotCreateRequest request;
+    request.add_volumes()->set_volume(volume);
+    request.mutable_volumes(0)->set_name(absl::StrCat("step", ++steps_));
+    EXPECT_EQ(admin.Call(request).status(), absl::OkStatus());
+    return request.volumes(0).name();
+  };
+  const std::string before = snapshot();
+  Content changed = member.volumes[id];
+  member.site->Change(volume, backup::Transfer::Op::kWrite, changed);
+  const std::string after = snapshot();
+  VolumeRevertRequest revert;
+  revert.set_name(volume);
+  revert.set_to_snapshot(before);
+  EXPECT_EQ(admin.Call(revert).status(), absl::OkStatus());
+  for (const std::string& name : {before, after}) {
+    VolumeDeleteRequest remove;
+    remove.set_name(name);
+    remove.set_snapshot(true);
+    EXPECT_EQ(admin.Call(remove).status(), absl::OkStatus());
+  }
+  VolumeRebaseRequest rebase;
+  rebase.set_name(volume);
+  if (random_.OneIn(1, 3)) EXPECT_EQ(admin.Call(rebase).status(), absl::OkStatus());
 }
 
 void BackupRun::Command(Member& member) {
@@ -341,7 +375,15 @@ void BackupRun::End() {
     if (!violation_.empty() || first_.site->Read(name) == second_.site->Read(name)) continue;
     Violate(absl::StrCat("the sites differ in volume ", name, " after a failback"));
   }
-  for (Member* member : {&first_, &second_}) CheckVolumes(*member);
+  for (Member* member : {&first_, &second_}) {
+    if (Has("merges")) {
+      Cluster& cluster = member->site->cluster();
+      const absl::Status rested = AwaitMerges(cluster, Duration::Seconds(300));
+      if (!rested.ok()) Violate(std::string(rested.message()));
+      work_["merged-kib"] += static_cast<int>(cluster.site().ledger.inherited_bytes() >> 10);
+    }
+    CheckVolumes(*member);
+  }
 }
 
 std::string BackupRun::Run() {
@@ -364,6 +406,9 @@ std::string BackupRun::Run() {
   Trace(first_, "faults " + absl::StrJoin(faults_, ", "));
   for (Member* member : {&first_, &second_, &copy_}) {
     if (member->site == nullptr) continue;
+    metadata::Command raise;
+    raise.mutable_raise_cluster_level()->set_to(model::kMergesLevel);
+    if (Has("merges")) EXPECT_TRUE(member->site->cluster().metadata().Do(raise).ok());
     Connect(*member);
     if (member != &second_) SetSchedule(*member, keep_last);
     Write(*member);

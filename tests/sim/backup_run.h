@@ -58,6 +58,7 @@ class BackupRun {
   void Step(Member& member);
   void PassTime(Duration time);
   void Write(Member& member);
+  void ChangeAndRevert(Member& member, const std::string& id);
   void Command(Member& member);
   void SendOrFailBack();
   void DamageOrHeal();
@@ -98,7 +99,7 @@ class BackupRun {
   Member first_ = {"first"}, second_ = {"second"}, copy_ = {"copy"};
   Needs needs_before_step_;
   bool was_resumed_ = false;  // The original has taken the location over.
-  int names_ = 0;
+  int names_ = 0, steps_ = 0;
   std::map<std::string, int> work_;
   std::string violation_;
 };
