@@ -34,7 +34,12 @@ ChunkStoreImpl::ChunkStoreImpl(const Options& options, const Superblock& superbl
       summarizer_(core_),
       counting_(core_.cache),
       idle_timer_(core_.reactor, [this] { OnIdle(); }),
-      rest_timer_(core_.reactor, [this] { OnRest(); }) {
+      rest_timer_(core_.reactor, [this] { OnRest(); }),
+      stall_timer_(core_.reactor, [this] {
+        OnDeviceFailed(absl::DataLossError(
+            "so many of its records are damaged that no space can be freed: replace the disk, or "
+            "copy it to another one with 'storpool_disk salvage'"));
+      }) {
   std::ranges::copy(superblock.cluster, identity_.cluster.begin());
   identity_.disk = DiskId(superblock.disk);
   identity_.store = StoreId(superblock.store);
@@ -113,12 +118,24 @@ void ChunkStoreImpl::TellRoom() {
   events_->OnRoom();
 }
 
+// Repairs need the log, too, so nothing would end this wait. A failed disk is left out of its chains.
+void ChunkStoreImpl::WatchStall() {
+  constexpr Duration kStallMax = Duration::Seconds(5);
+  const bool is_stalled =
+      core_.log_waits && core_.ok() && core_.segments.unreadable_blocks() > 0 && !cleaner_.busy() &&
+      core_.segments.free_count() <= core_.room().kept_segments() &&
+      core_.segments.emptied_count() == 0;
+  if (is_stalled == stall_timer_.active()) return;
+  is_stalled ? stall_timer_.StartIn(kStallMax) : stall_timer_.Stop();
+}
+
 void ChunkStoreImpl::OnPhase(env::Phase) {
   core_.log().Poke();
   reader_.Complete();
   core_.ResumeWaiters();
   if (core_.log().has_unsealed()) core_.log().Poke();
   if (checkpointer_.NeedsWake()) core_.Wake();
+  WatchStall();
   TellRoom();
   // The last thing, since whoever hears it may destroy the store.
   if (tell_closed_ != nullptr) std::exchange(tell_closed_, nullptr)();

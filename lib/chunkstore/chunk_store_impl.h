@@ -167,6 +167,7 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   uint32_t SegmentsToLeave(const Batch& batch) const;
   bool WaitsForCells(const Batch& batch) const;
   void LetLogWait();
+  void WatchStall();
   void OnClientsWrote(uint64_t bytes);
   void ApplyBatch(const Batch& batch);
   void OnIdle();
@@ -207,6 +208,7 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   std::map<ChainId, ChainRecord> recovered_chains_;
   env::Timer idle_timer_;
   env::Timer rest_timer_;
+  env::Timer stall_timer_;
   uint64_t position_ = 0;
   uint64_t reserved_bytes_ = 0;
   bool denied_ = false;     // Reserve said no since OnRoom

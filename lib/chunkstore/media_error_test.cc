@@ -183,6 +183,21 @@ TEST_F(MediaErrorTest, ASegmentWithARottenDescriptorIsSetAsideAndStillRead) {
   EXPECT_TRUE(Read(0, kEntryBlocks).Matches(5, V(1)));
 }
 
+TEST_F(MediaErrorTest, ADiskWhoseRottenDescriptorsLeaveNoFreeSegmentFails) {
+  const uint32_t entries = Fill();
+  for (uint32_t i = 0; i < entries; i += 16) {
+    disk_.FlipBit(FindBlock(i * kEntryBlocks, V(i + 1)) - 512 + 90, 1);
+  }
+  for (uint32_t i = 0; i < 6 * entries && life_->durable() == sequence_; ++i) {
+    Write(static_cast<uint32_t>(random_.Below(entries)) * kEntryBlocks + 2, kEntryBlocks - 2);
+  }
+  ASSERT_LT(life_->durable(), sequence_);
+  EXPECT_TRUE(life_->failure().ok());
+  life_->reactor().AdvanceBy(Duration::Seconds(6));
+  life_->Run();
+  EXPECT_TRUE(absl::IsDataLoss(life_->failure())) << life_->failure();
+}
+
 TEST_F(MediaErrorTest, AScanNamesTheDamagedBlockAndGivesTheOthers) {
   struct TestScan : ScanOp {
     void OnDone(const absl::Status& s) override { status = s; }
