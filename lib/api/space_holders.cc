@@ -14,6 +14,7 @@
 #include "lib/metadata/state/access/projects.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/volumes/collecting.h"
+#include "lib/metadata/state/volumes/lines.h"
 #include "lib/metadata/state/volumes/merges.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/model/cluster_level.h"
@@ -30,15 +31,37 @@ uint64_t FirstCloneOf(const metadata::State& state, uint64_t lineage, uint32_t l
   return std::get<2>(*state.records().clones.lower_bound({lineage, layer, 0}));
 }
 
+// The layer's snapshot, or the volume that writes it.
+const Volume* ObjectOf(const metadata::State& state, uint64_t lineage, uint32_t layer) {
+  const Volume* snapshot = state.FindVolume(state.FindLayer(lineage, layer)->snapshot());
+  if (snapshot != nullptr) return snapshot;
+  const Volume* owner = state.FindVolume(state.FindLine(lineage)->volume());
+  const bool writes = owner != nullptr && !owner->snapshot() && owner->lineage() == lineage &&
+                      layer == state.NewestLayer(lineage);
+  return writes ? owner : nullptr;
+}
+
+// The oldest snapshot or volume from this layer on. Later ones may have their own copy.
+const Volume* FirstReaderFrom(const metadata::State& state, uint64_t lineage, uint32_t layer) {
+  for (; layer != 0; layer = state.NextNewer(lineage, layer)) {
+    const Volume* object = ObjectOf(state, lineage, layer);
+    if (object != nullptr && (!object->deleted() || object->has_trash())) return object;
+  }
+  return metadata::UserOfLineage(state.records(), lineage);
+}
+
 // What has grown directly out of the layer.
 std::string ReadersOf(const metadata::State& state, uint64_t lineage, uint32_t layer,
                       const std::string& project) {
   const metadata::Records& r = state.records();
   std::set<const Volume*> readers;
-  if (state.NextNewer(lineage, layer) != 0) readers.insert(metadata::UserOfLineage(r, lineage));
+  if (const uint32_t newer = state.NextNewer(lineage, layer); newer != 0) {
+    readers.insert(FirstReaderFrom(state, lineage, newer));
+  }
   for (auto it = r.clones.lower_bound({lineage, layer, 0});
        it != r.clones.lower_bound({lineage, layer + 1, 0}); ++it) {
-    readers.insert(metadata::UserOfLineage(r, std::get<2>(*it)));
+    const uint64_t clone = std::get<2>(*it);
+    readers.insert(FirstReaderFrom(state, clone, metadata::OldestLayer(r, clone)));
   }
   std::vector<std::string> names;
   for (const Volume* reader : readers) {
@@ -52,16 +75,6 @@ std::string ReadersOf(const metadata::State& state, uint64_t lineage, uint32_t l
     names.push_back(absl::StrCat(more, more == 1 ? " other" : " others"));
   }
   return absl::StrJoin(names, ", ");
-}
-
-// The layer's snapshot, or the volume that writes it.
-const Volume* ObjectOf(const metadata::State& state, uint64_t lineage, uint32_t layer) {
-  const Volume* snapshot = state.FindVolume(state.FindLayer(lineage, layer)->snapshot());
-  if (snapshot != nullptr) return snapshot;
-  const Volume* owner = state.FindVolume(state.FindLine(lineage)->volume());
-  const bool writes = owner != nullptr && !owner->snapshot() && owner->lineage() == lineage &&
-                      layer == state.NewestLayer(lineage);
-  return writes ? owner : nullptr;
 }
 
 // Those of these volumes, of their snapshots, and of all that they read.
@@ -90,17 +103,30 @@ LayerSpace SpaceOf(const metadata::Leader::Space& space, uint64_t lineage, uint3
   return found == space.layers.end() ? LayerSpace() : found->second;
 }
 
-// Of a layer that nothing has grown out of: itself, and the deleted parents that only it needs.
-uint64_t FreedWithLeaf(const metadata::State& state, const metadata::Leader::Space& space,
-                       uint64_t lineage, uint32_t layer) {
-  uint64_t bytes = SpaceOf(space, lineage, layer).stored_bytes();
+// The deleted parents that only this layer needs, down to the one that its line keeps.
+uint64_t BytesOfPrivateParents(const metadata::State& state, const metadata::Leader::Space& space,
+                               uint64_t lineage, uint32_t layer, const Line::Filled& kept) {
+  uint64_t bytes = 0;
   while (state.NextOlder(lineage, layer) == 0 && state.FindLine(lineage)->has_foreign_parent()) {
     layer = state.FindLine(lineage)->parent_layer();
     lineage = state.FindLine(lineage)->parent_lineage();
     if (!metadata::IsOnlyForOneClone(state.records(), lineage, layer)) break;
+    if (kept.parent_size_bytes() != 0 && kept.parent_lineage() == lineage) break;
     bytes += SpaceOf(space, lineage, layer).stored_bytes();
   }
   return bytes;
+}
+
+// Of a layer without clones.
+uint64_t FreedWith(const metadata::State& state, const metadata::Leader::Space& space,
+                   uint64_t lineage, uint32_t layer) {
+  const LayerSpace own = SpaceOf(space, lineage, layer);
+  const uint32_t newer = state.NextNewer(lineage, layer);
+  if (newer == 0)
+    return own.stored_bytes() + BytesOfPrivateParents(state, space, lineage, layer, {});
+  const Line& line = *state.FindLine(lineage);
+  if (!line.has_filled() || newer < line.filled().layer()) return own.freed_bytes();
+  return own.freed_bytes() + BytesOfPrivateParents(state, space, lineage, layer, line.filled());
 }
 
 // Sets `merge` if only a measurement of that can tell what a deletion would free.
@@ -129,15 +155,17 @@ Holder DescribeHolder(const metadata::Leader& leader, const metadata::Leader::Sp
   const uint32_t clones = state.Clones(lineage, layer);
   const bool has_newer = state.NextNewer(lineage, layer) != 0;
   if (clones == 0) {
-    holder.set_freed_bytes(has_newer ? SpaceOf(space, lineage, layer).freed_bytes()
-                                     : FreedWithLeaf(state, space, lineage, layer));
+    holder.set_freed_bytes(FreedWith(state, space, lineage, layer));
     return holder;
   }
   holder.set_note(absl::StrCat("read by ", ReadersOf(state, lineage, layer, project)));
   if (clones > 1 || has_newer) return holder;
+  const uint32_t older = state.NextOlder(lineage, layer);
+  if (older == 0) merge = metadata::MergeOfPrivateParents(state.records(), lineage);
+  if (merge.lineage() == 0) {
+    metadata::SetBaseBeneath(state.records(), {lineage, older, layer}, *merge.mutable_merge());
+  }
   merge.set_lineage(FirstCloneOf(state, lineage, layer));
-  metadata::SetBaseBeneath(state.records(), {lineage, state.NextOlder(lineage, layer), layer},
-                           *merge.mutable_merge());
   return holder;
 }
 
@@ -156,8 +184,9 @@ void AddMergeOf(const absl::StatusOr<std::vector<metadata::MergeGauge::Amounts>>
                 SpaceListAnswer& answer) {
   Holder& holder = *answer.mutable_holders(row);
   if (!measured.ok()) return answer.set_missing(std::string(measured.status().message()));
-  const metadata::MergeGauge::Amounts& amounts = measured->front();
-  if (!amounts.is_worth_it()) return;
+  if (metadata::RowWorthMerging(*measured).empty()) return;
+  const metadata::MergeGauge::Amounts amounts =
+      metadata::SumOf(metadata::RowWorthMerging(*measured));
   holder.set_freed_bytes(amounts.freed_bytes);
   absl::StrAppend(holder.mutable_note(), "; freed by a merge that copies ",
                   FormatSize(amounts.copied_bytes));

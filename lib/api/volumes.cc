@@ -8,11 +8,15 @@
 #include "lib/api/admin.h"
 #include "lib/api/pages.h"
 #include "lib/api/repeats.h"
+#include "lib/base/size.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/metadata/leader/live/move_checks.h"
 #include "lib/metadata/state/access/projects.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/volumes/merges.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/metadata/state/volumes/volume_version.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::api {
 
@@ -227,7 +231,33 @@ void Admin::Call(const VolumeRevertRequest& request, Done<ChangeAnswer> done) {
 void Admin::Call(const VolumeRebaseRequest& request, Done<ChangeAnswer> done) {
   metadata::Command command;
   *command.mutable_rebase_volume()->mutable_rebase() = request;
-  Change(std::move(command), std::move(done));
+  const absl::StatusOr<Volume> volume = state().FindVolume(request.name(), request.snapshot());
+  metadata::BeginMerge merge;
+  if (volume.ok()) merge.set_lineage(volume->lineage());
+  const auto running = state().merges().find(merge.lineage());
+  if (state().cluster_level() < model::kMergesLevel || !request.parent().empty() ||
+      metadata::LayersToMerge(state().records(), merge.lineage(), merge.merge()).empty() ||
+      (running != state().merges().end() && !metadata::IsAutomaticMerge(running->second))) {
+    return Change(std::move(command), std::move(done));
+  }
+  // A partial copy cannot be taken back, so the whole must fit.
+  auto measured =
+      [this, command, volume = *volume, done = std::move(done)](
+          const absl::StatusOr<std::vector<metadata::MergeGauge::Amounts>>& row) mutable {
+        if (!row.ok())
+          return Change(std::move(command), std::move(done));  // It waits for the nodes.
+        const uint64_t bytes = metadata::SumOf(*row).copied_bytes;
+        if (const uint32_t disk =
+                metadata::DiskShortForMerge(state(), live(), volume.lineage(), bytes)) {
+          return done(metadata::InsufficientResources(absl::StrCat(
+              metadata::Called(volume), " must copy ", FormatSize(bytes),
+              " from its parents, for which disk ", disk,
+              " lacks space; free some, add disks, or let other copies in 'task list' end")));
+        }
+        command.mutable_rebase_volume()->set_copied_bytes(bytes);
+        Change(std::move(command), std::move(done));
+      };
+  leader_.merge_gauge().Measure(merge, std::move(measured));
 }
 
 }  // namespace storpool::api

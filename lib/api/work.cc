@@ -69,6 +69,22 @@ std::array<WorkSum, 3> CopiesOf(const metadata::State& state, const metadata::Li
   return kinds;
 }
 
+// Copies that clients make. They count whole chunks, also where these have little data.
+void AddFills(const metadata::State& state, GovernorStatusAnswer& answer) {
+  for (const auto& [kind, fills] :
+       {std::pair("fill", &state.fills()), std::pair("merge", &state.merges())}) {
+    WorkSum sum{kind};
+    for (const auto& [lineage, fill] : *fills) {
+      if (fill.done() || fill.client() == 0) continue;
+      for (const uint32_t disk : state.DisksOfTable(state.FindLine(lineage)->table()))
+        sum.disks.insert(disk);
+      sum.done_bytes += uint64_t{fill.next()} * kChunkBytes;
+      sum.left_bytes += uint64_t{fill.end() - std::min(fill.end(), fill.next())} * kChunkBytes;
+    }
+    sum.AddTo(answer);
+  }
+}
+
 void AddDefragmentation(const metadata::State& state, const metadata::LiveView& live,
                         GovernorStatusAnswer& answer) {
   const std::optional<uint32_t> percent = metadata::DefragmentationBudgetOf(state);
@@ -92,6 +108,7 @@ void AddDefragmentation(const metadata::State& state, const metadata::LiveView& 
 void Admin::Call(const GovernorStatusRequest&, Done<GovernorStatusAnswer> done) {
   GovernorStatusAnswer answer;
   for (const WorkSum& sum : CopiesOf(state(), live())) sum.AddTo(answer);
+  AddFills(state(), answer);
   WorkSum scrubs{"scrub"}, cleaning{"cleaning"};
   for (const auto& [id, record] : state().disks()) {
     const DiskRoom* room = live().room(record.disk().id());

@@ -117,7 +117,8 @@ void AddMergeWithoutRoom(const metadata::State& state,
                              " of deleted snapshots")
               : "its row of parents must be shortened before many more clones, reverts or moves")
       .Because(absl::StrCat("it first copies ", FormatSize(merge.amounts.copied_bytes),
-                            ", and leaves a tenth of each disk free"))
+                            ", and leaves a tenth of each disk free, besides what running moves "
+                            "and merges may still copy"))
       .Until("there is room, or less to copy")
       .RemedyByDisk(state, disk->disk().node(), GroupsOf(merge.short_disk, state))
       .Remedy("delete or trim unneeded data", {"storpoolctl volume usedSpace"});

@@ -155,8 +155,8 @@ void AddWork(const GovernorStatusAnswer& governor, Exposition& out) {
       {"governor_pace_bytes",
        "Bytes per second that each disk may read for background work while clients are active."},
       {}, governor.pace_bytes_per_second());
-  for (const char* kind :
-       {"resync", "rebuild", "relocation", "scrub", "cleaning", "defragmentation"}) {
+  for (const char* kind : {"resync", "rebuild", "relocation", "fill", "merge", "scrub", "cleaning",
+                           "defragmentation"}) {
     const auto work = std::ranges::find(governor.work(), kind, &GovernorStatusAnswer::Work::kind);
     const bool is_there = work != governor.work().end();
     out.Gauge({"work_left_bytes", "Remaining background work."}, {{"kind", kind}},

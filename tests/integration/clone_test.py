@@ -98,6 +98,30 @@ class CloneTest(unittest.TestCase):
             for place in PLACES:
                 self.assertEqual(image.pread(5 * BLOCK, place), filled("a", 5 * BLOCK))
 
+    def test_space_names_what_a_rollback_keeps_until_it_is_merged(self):
+        cluster = self.cluster
+
+        def holders():
+            return [(one["kind"], one["storedSize"] // BLOCK, one["freedSize"] // BLOCK)
+                    for one in cluster.ctl_json("volume", "db", "space")]
+
+        cluster.ctl("volume", "db", "create", "size", "1G", "template", "t")
+        with Device(cluster, "db") as db:
+            db.pwrite(filled("1", 100 * BLOCK), 0)
+        for name in ("monday", "tuesday"):
+            cluster.ctl("volume", "db", "snapshot", name)
+        cluster.ctl("volume", "db", "revert", "monday")
+        for name in ("tuesday", "monday"):
+            cluster.ctl("snapshot", name, "delete", name)
+        cluster.wait("only monday is kept",
+                     lambda: holders() == [("deleted snapshot", 100, 0), ("volume", 0, 100)])
+        self.assertIn("read by volume db", cluster.ctl("volume", "db", "space"))
+        with Device(cluster, "db") as db:
+            db.pwrite(filled("2", 50 * BLOCK), 0)
+        cluster.wait("monday is merged", lambda: holders() == [("volume", 100, 100)])
+        with Device(cluster, "db") as db:
+            self.assertEqual(db.pread(2 * BLOCK, 49 * BLOCK), filled("2") + filled("1"))
+
     def test_a_clone_of_a_clone_outlives_its_parents(self):
         cluster = self.cluster
         cluster.ctl("volume", "one", "create", "size", "1G", "template", "t")

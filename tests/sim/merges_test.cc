@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <deque>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -35,9 +36,9 @@ class MergesTest : public testing::Test {
   Seams SeamsOfTest() {
     Seams seams;
     seams.to_metadata = [this](const std::string&, ToMetadata& message) {
-      if (!message.has_heartbeat() || !is_nearly_full_) return;
+      if (!message.has_heartbeat() || !room_blocks_) return;
       for (DiskRoom& room : *message.mutable_heartbeat()->mutable_disks()) {
-        room.set_stored_bytes(room.usable_bytes() / 100 * 91);
+        room.set_stored_bytes(room.usable_bytes() / 100 * 90 - *room_blocks_ * kBlockBytes);
       }
     };
     seams.on_send = [this](const std::string&, wire::Message& message) {
@@ -111,6 +112,33 @@ class MergesTest : public testing::Test {
     request.set_snapshot(Get(name).snapshot());
     Do(request);
   }
+  void AddTemplate(const std::string& name) {
+    PlacementGroupUpdateRequest group;
+    group.set_name(name);
+    group.add_add_disks(101);
+    Do(group);
+    metadata::Command create;
+    create.mutable_create_template()->set_name(name);
+    create.mutable_create_template()->set_replication(1);
+    create.mutable_create_template()->set_place_all(name);
+    ASSERT_EQ(scene_.cluster().metadata().Do(create).status(), absl::OkStatus());
+  }
+  void Move(const std::string& volume, const std::string& template_name) {
+    VolumeUpdateRequest request;
+    request.set_name(volume);
+    request.set_template_name(template_name);
+    Do(request);
+  }
+  void RaiseLevel() {
+    metadata::Command raise;
+    raise.mutable_raise_cluster_level()->set_to(model::kMergesLevel);
+    ASSERT_EQ(scene_.cluster().metadata().Do(raise).status(), absl::OkStatus());
+  }
+  void LimitCopies(uint64_t bytes_per_second) {
+    SettingsUpdateRequest limit;
+    limit.mutable_settings()->set_background_limit_bytes_per_second(bytes_per_second);
+    Do(limit);
+  }
   // Clones the image, overwrites a hundredth, and freezes the result. Returns its name.
   std::string Update(uint32_t generation, bool deletes_former = true) {
     const std::string former = absl::StrCat("image", generation - 1);
@@ -177,6 +205,36 @@ class MergesTest : public testing::Test {
     const SpaceListAnswer answer = scene_.Call(request).value();
     return {answer.holders().begin(), answer.holders().end()};
   }
+  // It reads 12 MiB of the snapshot NAME-monday, and has overwritten 4 more.
+  void CreateLarge(const std::string& volume) {
+    const auto write = [&](uint64_t mibs) {
+      scene_.Attach(volume);
+      for (uint64_t mib = 0; mib < mibs; ++mib) {
+        ASSERT_EQ(scene_.Do(BlockOp::kWrite, mib << 20, 1 << 20, 1, volume), absl::OkStatus());
+      }
+      scene_.Detach(volume);
+    };
+    scene_.Create(volume);
+    images_[volume];
+    write(16);
+    Snapshot(volume, volume + "-monday");
+    Snapshot(volume, volume + "-tuesday");
+    Revert(volume, volume + "-monday");
+    Delete(volume + "-tuesday");
+    write(4);
+  }
+  // Deletes it, and compares what that frees with what was said for the volume.
+  void ExpectFreedAsSaid(const std::string& snapshot, const std::string& volume) {
+    Rest();
+    const uint64_t before = StoredBlocks();
+    const std::vector<SpaceListAnswer::Holder> holders = Holders(volume);
+    const uint64_t said =
+        std::ranges::find(holders, snapshot, &SpaceListAnswer::Holder::name)->freed_bytes();
+    Delete(snapshot);
+    Rest();
+    EXPECT_GT(said, 0u) << snapshot;
+    EXPECT_EQ((before - StoredBlocks()) * kBlockBytes, said) << snapshot;
+  }
   // "db" has gone back past "tuesday" to "monday".
   void RollBack() {
     CreateFull("db");
@@ -187,7 +245,7 @@ class MergesTest : public testing::Test {
     Delete("tuesday");
   }
 
-  bool is_nearly_full_ = false;
+  std::optional<int64_t> room_blocks_;  // that disks claim to have for merges
   uint64_t copied_bytes_ = 0;
   std::set<LineageId> asked_;
   uint32_t writes_ = 0;
@@ -256,6 +314,7 @@ TEST_F(MergesTest, AHundredRoundsOfEverything) {
     // The newest more often, so that rows grow.
     return random.OneIn(1, 2) ? names.back() : names[random.Below(names.size())];
   };
+  AddTemplate("u");
   CreateFull("o0");
   for (int round = 1000; round < 1100 && !HasFailure(); ++round) {
     const std::string volume = pick(false), name = absl::StrCat("o", round);
@@ -265,6 +324,7 @@ TEST_F(MergesTest, AHundredRoundsOfEverything) {
     const std::string snapshot = pick(true);
     if (Get(snapshot).on_volume() == Get(volume).id()) Revert(volume, snapshot);
     if (random.OneIn(1, 20)) Rebase(pick(random.OneIn(1, 2)));
+    if (random.OneIn(1, 4)) Move(volume, random.OneIn(1, 2) ? "t" : "u");
     Clone(snapshot, name);
     if (random.OneIn(3, 4)) Delete(volume);
     if (random.OneIn(4, 5)) Delete(pick(true));
@@ -274,6 +334,62 @@ TEST_F(MergesTest, AHundredRoundsOfEverything) {
   ExpectAllRight();
   Rest();
   ExpectFreeClonesOf("z");
+}
+
+TEST_F(MergesTest, NoMoveIsRefusedHoweverFastTheyCome) {
+  AddTemplate("u");
+  CreateFull("db");
+  for (int i = 0; i < 80 && !HasFailure(); ++i) {
+    Snapshot("db", absl::StrCat("hour", i));
+    if (i >= 3) Delete(absl::StrCat("hour", i - 3));
+    Move("db", i % 2 == 0 ? "u" : "t");
+  }
+  Rest();
+  ExpectAllRight();
+}
+
+TEST_F(MergesTest, WhatALargeThinVolumeFreesIsFoundFromASample) {
+  constexpr uint64_t kChunks = 300, kStride = 100;
+  scene_.Create("big", "t", kChunks * kStride * kChunkBytes);
+  const auto write = [&](uint64_t blocks_per_chunk) {
+    scene_.Attach("big");
+    for (uint64_t i = 0; i < kChunks; ++i) {
+      ASSERT_EQ(scene_.Do(BlockOp::kWrite, i * kStride * kChunkBytes,
+                          blocks_per_chunk * kBlockBytes, 1, "big"),
+                absl::OkStatus());
+    }
+    scene_.Detach("big");
+  };
+  write(8);
+  images_["big"];
+  Snapshot("big", "monday");
+  Snapshot("big", "tuesday");
+  Revert("big", "monday");
+  Delete("tuesday");
+  Delete("monday");
+  write(1);
+  Rest();
+  EXPECT_EQ(copied_bytes_, 0u);
+  write(2);
+  Rest();
+  EXPECT_EQ(copied_bytes_, kChunks * 6 * kBlockBytes);
+  EXPECT_EQ(StoredBlocks(), kChunks * 8);
+}
+
+TEST_F(MergesTest, TheGovernorShowsAndLimitsAMerge) {
+  CreateLarge("db");
+  LimitCopies(1 << 20);
+  Delete("db-monday");
+  const auto is_shown = [&] {
+    return std::ranges::contains(scene_.Call(GovernorStatusRequest()).value().work(), "merge",
+                                 &GovernorStatusAnswer::Work::kind);
+  };
+  scene_.Run(6);
+  EXPECT_TRUE(is_shown());
+  LimitCopies(1 << 30);
+  Rest();
+  EXPECT_FALSE(is_shown());
+  EXPECT_EQ(DepthOf("db"), 0u);
 }
 
 TEST_F(MergesTest, NoCloneIsRefusedHoweverFastTheyCome) {
@@ -365,7 +481,7 @@ TEST_F(MergesTest, ALateCopyLosesToAnEarlierWriteWhenTheirLayersAreMerged) {
 TEST_F(MergesTest, WithoutRoomAFindingSaysSo) {
   RollBack();
   Write("db", 0, 100);
-  is_nearly_full_ = true;
+  room_blocks_ = -1000;
   scene_.Run(2);
   Delete("monday");
   scene_.Run(10);
@@ -384,17 +500,87 @@ TEST_F(MergesTest, EachDeletionFreesWhatWasSaid) {
   Write("db", 0, 60);
   Snapshot("db", "wednesday");
   Write("db", 50, 30);
-  for (const char* name : {"monday", "wednesday"}) {
+  for (const char* name : {"monday", "wednesday"}) ExpectFreedAsSaid(name, "db");
+}
+
+TEST_F(MergesTest, ASnapshotIsSaidToFreeTheDeletedParentsThatOnlyItReads) {
+  CreateFull("image0");
+  Freeze("image0");
+  Clone(Update(1), "web");
+  Write("web", 0, kBlocks);
+  ExpectFreedAsSaid("image1", "web");
+}
+
+TEST_F(MergesTest, ASnapshotOfAMovingVolumeIsSaidToHoldItsFormerData) {
+  AddTemplate("u");
+  CreateLarge("db");
+  LimitCopies(1 << 20);
+  Move("db", "u");
+  Snapshot("db", "hour");
+  LimitCopies(1 << 30);
+  scene_.Run(10);
+  const std::vector<SpaceListAnswer::Holder> holders = Holders("db");
+  EXPECT_TRUE(absl::StartsWith(
+      std::ranges::find(holders, "former data", &SpaceListAnswer::Holder::kind)->note(),
+      "read by snapshot hour"));
+  ExpectFreedAsSaid("hour", "db");
+}
+
+TEST_F(MergesTest, MergesThatDoNotFitTogetherRunOneAfterAnother) {
+  for (const char* name : {"db", "web"}) CreateLarge(name);
+  LimitCopies(4 << 20);
+  room_blocks_ = 20 * 256;
+  scene_.Run(2);
+  for (const char* name : {"db-monday", "web-monday"}) Delete(name);
+  EXPECT_TRUE(scene_.Await([&] {
+    EXPECT_LE(scene_.state().merges().size(), 1u);
+    return DepthOf("db") + DepthOf("web") == 0;
+  }));
+}
+
+TEST_F(MergesTest, AMergeLeavesAMoveItsRoom) {
+  AddTemplate("u");
+  for (const char* name : {"db", "web"}) CreateLarge(name);
+  LimitCopies(4 << 20);
+  room_blocks_ = 20 * 256;
+  scene_.Run(2);
+  Move("web", "u");
+  Delete("db-monday");
+  EXPECT_TRUE(scene_.Await([&] {
+    EXPECT_TRUE(scene_.state().merges().empty() || DepthOf("web") == 0);
+    return DepthOf("db") == 0;
+  }));
+}
+
+TEST_F(MergesTest, ARebaseThatDoesNotFitIsRefused) {
+  CreateLarge("db");
+  room_blocks_ = 11 * 256;
+  scene_.Run(2);
+  VolumeRebaseRequest rebase;
+  rebase.set_name("db");
+  const absl::Status refusal = scene_.Call(rebase).status();
+  EXPECT_TRUE(absl::StartsWith(refusal.message(), "volume db must copy 12 MiB")) << refusal;
+  EXPECT_TRUE(scene_.state().merges().empty());
+  room_blocks_ = 13 * 256;
+  scene_.Run(2);
+  Do(rebase);
+  EXPECT_TRUE(scene_.Await([&] { return DepthOf("db") == 0; }));
+}
+
+TEST_F(MergesTest, TheNearImageIsShortenedAlthoughTheFirstHasMoreGuests) {
+  CreateFull("image0");
+  Freeze("image0");
+  for (int i = 0; i < 5; ++i) Clone("image0", absl::StrCat("old", i));
+  for (uint32_t generation = 1; generation <= 8; ++generation) Update(generation, false);
+  for (const char* guest : {"one", "two"}) Clone("image8", guest);
+  for (const std::string guest : {"one", "two"}) {
+    Snapshot(guest, guest + "-monday");
+    Snapshot(guest, guest + "-tuesday");
+    Revert(guest, guest + "-monday");
     Rest();
-    const uint64_t before = StoredBlocks();
-    const std::vector<SpaceListAnswer::Holder> holders = Holders("db");
-    const uint64_t said =
-        std::ranges::find(holders, name, &SpaceListAnswer::Holder::name)->freed_bytes();
-    Delete(name);
-    Rest();
-    EXPECT_GT(said, 0u) << name;
-    EXPECT_EQ((before - StoredBlocks()) * kBlockBytes, said) << name;
   }
+  EXPECT_EQ(DepthOf("image8"), 1u);
+  EXPECT_EQ(copied_bytes_, uint64_t{7} * kBlocks / 100 * kBlockBytes);
 }
 
 class MergesOfMirrorsTest : public MergesTest {
@@ -429,11 +615,26 @@ TEST_F(MergesOfReleasesTest, LongRowsAreShortenedOnceTheLevelIsRaised) {
   for (uint32_t generation = 1; generation <= 15; ++generation) Update(generation);
   scene_.Run(10);
   EXPECT_EQ(DepthOf("image15"), 15u);
-  metadata::Command raise;
-  raise.mutable_raise_cluster_level()->set_to(model::kMergesLevel);
-  ASSERT_EQ(scene_.cluster().metadata().Do(raise).status(), absl::OkStatus());
+  RaiseLevel();
   Rest();
   ExpectFreeClonesOf("image15");
+  ExpectAllRight();
+}
+
+TEST_F(MergesOfReleasesTest, TheSixteenthCloneIsCopiedWholeOnlyUntilTheLevelIsRaised) {
+  CreateFull("image0");
+  Freeze("image0");
+  for (uint32_t generation = 1; generation <= 15; ++generation) Update(generation);
+  Clone("image15", "early");
+  EXPECT_TRUE(scene_.Await([&] { return DepthOf("early") == 0; }));
+  LimitCopies(1 << 20);
+  Clone("image15", "late");
+  ASSERT_TRUE(scene_.state().fills().contains(Get("late").lineage()));
+  RaiseLevel();
+  EXPECT_FALSE(scene_.state().fills().contains(Get("late").lineage()));
+  LimitCopies(1 << 30);
+  Rest();
+  EXPECT_GT(DepthOf("late"), 0u);
   ExpectAllRight();
 }
 

@@ -54,6 +54,8 @@ const std::multimap<std::string, std::string> kPlausibleRequests = {
     {"SnapshotChanges", "snapshot: 'acme-s'"},
     {"SpaceList", ""},
     {"SpaceList", "snapshots: true"},
+    {"SpaceList", "explain: true names: 'acme-v'"},
+    {"SpaceList", "explain: true project: 'acme'"},
     {"VolumeUndelete", "name: 'acme-none'"},
     {"TrashList", ""},
     {"TrashPurge", "name: 'acme-none'"},

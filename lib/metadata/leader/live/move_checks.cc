@@ -67,6 +67,40 @@ std::set<uint32_t> DisksWhere(const State& state, const LiveView& live,
   return disks;
 }
 
+using Shares = std::map<uint32_t, uint64_t>;  // bytes by disk
+
+Shares SharesOfDisks(const State& state, uint32_t table, uint64_t bytes) {
+  const std::vector<uint32_t> chains = state.ChainsOfTable(table);
+  Shares shares;
+  for (const uint32_t chain : chains) {
+    for (const uint32_t disk : state.FindChain(chain)->desired())
+      shares[disk] += bytes / chains.size();
+  }
+  return shares;
+}
+
+// The most that other lineages' fills or merges may still copy to these disks.
+void AddCopiesLeft(const State& state, const std::map<uint64_t, FillRecord>& fills, uint64_t own,
+                   Shares& needed) {
+  for (const auto& [lineage, fill] : fills) {
+    if (lineage == own || fill.done() || fill.returns() || fill.next() >= fill.end()) continue;
+    const uint64_t per_chunk =
+        fill.merge().has_copied_bytes() ? fill.merge().copied_bytes() / fill.end() : kChunkBytes;
+    for (const auto& [disk, bytes] : SharesOfDisks(state, state.FindLine(lineage)->table(),
+                                                   per_chunk * (fill.end() - fill.next()))) {
+      if (needed.contains(disk)) needed[disk] += bytes;
+    }
+  }
+}
+
+uint64_t MarginOf(const DiskRoom& room) { return room.usable_bytes() / 100 * kPercentLeftByCopies; }
+
+bool FitsMerges(const State& state, const DiskRoom& room, uint64_t bytes) {
+  const bool purges =
+      !state.records().trash.empty() && room.free_bytes() < bytes + 2 * MarginOf(room);
+  return room.usable_bytes() == 0 || (!purges && BytesForCopies(room) >= bytes + MarginOf(room));
+}
+
 }  // namespace
 
 // Not by free_bytes, which leaves out the credits that chains hold for their next writes.
@@ -92,22 +126,26 @@ uint32_t DiskOfTableAmong(const State& state, uint32_t table, const std::set<uin
   return found == holders.end() ? 0 : *found;
 }
 
-uint32_t DiskShortForMerge(const State& state, const LiveView& live, uint32_t table,
-                           uint64_t copied_bytes) {
-  const std::vector<uint32_t> chains = state.ChainsOfTable(table);
-  std::map<uint32_t, uint64_t> needed_bytes;
-  for (const uint32_t chain : chains) {
-    for (const uint32_t disk : state.FindChain(chain)->desired()) {
-      needed_bytes[disk] += copied_bytes / chains.size();
-    }
-  }
+uint32_t DiskThatPausesMerges(const State& state, const LiveView& live, uint32_t table) {
+  Shares needed = SharesOfDisks(state, table, 0);
+  AddCopiesLeft(state, state.fills(), 0, needed);
   for (const auto& [disk, room] : RoomsAsPlanned(state, live)) {
-    const auto needed = needed_bytes.find(disk);
-    if (needed == needed_bytes.end() || room.usable_bytes() == 0) continue;
-    const uint64_t margin = room.usable_bytes() / 100 * kPercentLeftByCopies;
-    const bool purges =
-        !state.records().trash.empty() && room.free_bytes() < needed->second + 2 * margin;
-    if (purges || BytesForCopies(room) < needed->second + margin) return disk;
+    if (needed.contains(disk) && !FitsMerges(state, room, needed[disk])) return disk;
+  }
+  return 0;
+}
+
+uint32_t DiskShortForMerge(const State& state, const LiveView& live, uint64_t lineage,
+                           uint64_t copied_bytes) {
+  if (copied_bytes == 0) return 0;
+  Shares needed = SharesOfDisks(state, state.FindLine(lineage)->table(), copied_bytes);
+  AddCopiesLeft(state, state.fills(), lineage, needed);
+  AddCopiesLeft(state, state.merges(), lineage, needed);
+  for (const auto& [disk, room] : RoomsAsPlanned(state, live)) {
+    if (!needed.contains(disk) || room.usable_bytes() == 0) continue;
+    // What chains have reserved is of no use to the guests of other chains.
+    const bool takes_from_guests = room.free_bytes() < needed[disk] + MarginOf(room);
+    if (takes_from_guests || !FitsMerges(state, room, needed[disk])) return disk;
   }
   return 0;
 }

@@ -21,9 +21,11 @@ std::set<uint32_t> DisksShortOfSpace(const State& state, const LiveView& live);
 // One of `disks` that holds chains of the table, or is to; 0 if there is none.
 uint32_t DiskOfTableAmong(const State& state, uint32_t table, const std::set<uint32_t>& disks);
 
-// A disk of the table on which a merge that copies so much would come near to cancelling a move or
-// purging the trash; 0 if there is none.
-uint32_t DiskShortForMerge(const State& state, const LiveView& live, uint32_t table,
+// A disk of the table on which merges come near to cancelling a move or purging the trash; 0 if
+// there is none.
+uint32_t DiskThatPausesMerges(const State& state, const LiveView& live, uint32_t table);
+// The same once a new merge into the lineage has copied so much, and the running ones have ended.
+uint32_t DiskShortForMerge(const State& state, const LiveView& live, uint64_t lineage,
                            uint64_t copied_bytes);
 
 // OK also if the request moves nothing, or fails for another reason.

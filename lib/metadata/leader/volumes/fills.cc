@@ -120,9 +120,9 @@ Fills::Order Fills::OrderFor(const FillRecord& fill, size_t count,
   const uint64_t limit = state_.cluster().settings().background_limit_bytes_per_second();
   if (limit != 0) limit_to(limit);
   // A return copies little, and frees the destination.
-  if (fill.returns() || fill.merge().copies_nothing()) return order;
+  if (fill.returns() || CopiesNothing(fill.merge())) return order;
   const uint32_t table = state_.FindLine(fill.lineage())->table();
-  order.short_disk = fill.has_merge() ? DiskShortForMerge(state_, context_.live, table, 0)
+  order.short_disk = fill.has_merge() ? DiskThatPausesMerges(state_, context_.live, table)
                                       : DiskOfTableAmong(state_, table, short_disks);
   if (!fill.has_merge() || state_.records().trash.empty()) return order;
   // The trash is purged sooner from a disk that fills quickly.

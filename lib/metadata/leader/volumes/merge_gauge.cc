@@ -38,6 +38,19 @@ uint64_t BlocksBelow(uint64_t place, uint64_t bytes) {
 
 }  // namespace
 
+MergeGauge::Amounts SumOf(std::span<const MergeGauge::Amounts> row) {
+  MergeGauge::Amounts sum;
+  for (const MergeGauge::Amounts& one : row) {
+    sum = {sum.copied_bytes + one.copied_bytes, sum.freed_bytes + one.freed_bytes};
+  }
+  return sum;
+}
+
+std::span<const MergeGauge::Amounts> RowWorthMerging(std::span<const MergeGauge::Amounts> row) {
+  while (!row.empty() && !SumOf(row).is_worth_it()) row = row.first(row.size() - 1);
+  return row;
+}
+
 void MergeGauge::Measure(const BeginMerge& merge, Done done) {
   queue_.emplace_back(merge, std::move(done));
   if (queue_.size() == 1) Begin();

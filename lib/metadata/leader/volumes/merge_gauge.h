@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -57,5 +58,9 @@ class MergeGauge {
   Bitmaps hidden_;                // by the layers above those that are counted next
   std::vector<Amounts> amounts_;
 };
+
+MergeGauge::Amounts SumOf(std::span<const MergeGauge::Amounts> row);
+// The longest beginning of the row that is worth its copy.
+std::span<const MergeGauge::Amounts> RowWorthMerging(std::span<const MergeGauge::Amounts> row);
 
 }  // namespace storpool::metadata

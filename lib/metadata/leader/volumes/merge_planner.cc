@@ -110,7 +110,9 @@ bool MergePlanner::MayBegin(uint64_t lineage) const {
   int64_t running = 0;
   for (const auto& [other, fill] : r.merges.all()) {
     if (fill.merge().reason() == ParentMerge::REBASE) continue;
-    running += fill.client() != 0 || fill.generation() == 0;  // One that has failed rests.
+    const bool rests = fill.client() == 0 && fill.generation() != 0;  // It has failed.
+    running +=
+        !rests && DiskThatPausesMerges(state_, context_.live, r.lines.Find(other)->table()) == 0;
     if (std::ranges::contains(ancestors, other) ||
         std::ranges::contains(Ancestors(r, other), lineage)) {
       return false;
@@ -119,34 +121,22 @@ bool MergePlanner::MayBegin(uint64_t lineage) const {
   return running < kRunningMax && !IsMergeHeldUp(r, lineage);
 }
 
-// For space, the longest row of parents that is worth its copy.
-void MergePlanner::OnMeasured(Candidate& candidate,
-                              const std::vector<MergeGauge::Amounts>& amounts) {
+void MergePlanner::OnMeasured(Candidate& candidate, std::span<const MergeGauge::Amounts> amounts) {
   const Records& r = state_.records();
-  Command command;
-  BeginMerge& begin = *command.mutable_begin_merge() = candidate.merge;
-  const std::vector<MergedLayers> layers = LayersToMerge(r, begin.lineage(), begin.merge());
-  MergeGauge::Amounts sum;
-  bool is_due = false;
-  for (size_t i = 0; i < amounts.size(); ++i) {
-    sum.copied_bytes += amounts[i].copied_bytes;
-    sum.freed_bytes += amounts[i].freed_bytes;
-    if (candidate.basis.reason == ParentMerge::SPACE && !sum.is_worth_it()) continue;
-    is_due = true;
-    candidate.amounts = sum;
-    SetBaseBeneath(r, layers[i], *begin.mutable_merge());
-  }
+  if (candidate.basis.reason == ParentMerge::SPACE) amounts = RowWorthMerging(amounts);
   candidate.short_disk = 0;
-  if (!is_due) {
+  if (amounts.empty()) {
     if (!candidate.basis.is_written) candidate.measure_at.reset();
     return;
   }
-  const uint64_t copied_bytes = candidate.amounts.copied_bytes;
-  begin.mutable_merge()->set_copies_nothing(copied_bytes == 0);
-  if (copied_bytes > 0) {
-    candidate.short_disk = DiskShortForMerge(state_, context_.live,
-                                             r.lines.Find(begin.lineage())->table(), copied_bytes);
-  }
+  candidate.amounts = SumOf(amounts);
+  Command command;
+  BeginMerge& begin = *command.mutable_begin_merge() = candidate.merge;
+  SetBaseBeneath(r, LayersToMerge(r, begin.lineage(), begin.merge())[amounts.size() - 1],
+                 *begin.mutable_merge());
+  begin.mutable_merge()->set_copied_bytes(candidate.amounts.copied_bytes);
+  candidate.short_disk =
+      DiskShortForMerge(state_, context_.live, begin.lineage(), candidate.amounts.copied_bytes);
   if (candidate.short_disk != 0) return;
   is_proposing_ = true;
   context_.propose(std::move(command),

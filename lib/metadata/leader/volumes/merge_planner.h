@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "lib/base/types.h"
@@ -45,7 +46,7 @@ class MergePlanner {
   void FindCandidates(Instant now);
   Candidate::Basis BasisOf(const BeginMerge& merge) const;
   bool MayBegin(uint64_t lineage) const;
-  void OnMeasured(Candidate& candidate, const std::vector<MergeGauge::Amounts>& amounts);
+  void OnMeasured(Candidate& candidate, std::span<const MergeGauge::Amounts> amounts);
 
   const Context& context_;
   const State& state_;

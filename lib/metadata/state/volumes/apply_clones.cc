@@ -85,6 +85,7 @@ absl::Status Apply(Records& r, const RebaseVolume& c, Outcome& out) {
     }
     ParentMerge merge;
     merge.set_reason(ParentMerge::REBASE);
+    if (c.has_copied_bytes()) merge.set_copied_bytes(c.copied_bytes());
     StartMerge(r, line.lineage(), merge, out);
     out.result.set_id(volume->id());
     return absl::OkStatus();

@@ -22,6 +22,7 @@ namespace {
 
 // An ancestor with so many clones is an image of several guests, not only a step in a row.
 constexpr size_t kClonesOfImageMin = 3;
+constexpr ptrdiff_t kParentsMergedMin = kForeignParentsAtRestMax / 2;  // for depth
 
 size_t CountClonesOfLineage(const Records& r, uint64_t lineage) {
   return static_cast<size_t>(std::distance(r.clones.lower_bound({lineage, 0, 0}),
@@ -128,17 +129,18 @@ BeginMerge MergeOfPrivateParents(const Records& r, uint64_t lineage) {
   return begin;
 }
 
-// The parent is put on the first ancestor, so that only differences are copied. An image among the
-// ancestors is better: a late one is shortened for all its guests, and an early one stays shared.
+// Of the nearer half, the ancestor with the most clones is shortened, once for all of them. It is
+// put on the first ancestor, so that only differences are copied, or on an early image, which stays
+// shared.
 BeginMerge MergeForDepth(const Records& r, uint64_t lineage) {
   const std::vector<uint64_t> ancestors = Ancestors(r, lineage);
-  const auto image =
-      std::ranges::max_element(ancestors, {}, std::bind_front(CountClonesOfLineage, std::cref(r)));
-  uint64_t shortened = ancestors.front();
-  uint64_t base = ancestors.back();
-  if (CountClonesOfLineage(r, *image) >= kClonesOfImageMin) {
-    (image - ancestors.begin() < std::ssize(ancestors) / 2 ? shortened : base) = *image;
-  }
+  const auto clones_of = std::bind_front(CountClonesOfLineage, std::cref(r));
+  const auto middle = ancestors.begin() + std::ssize(ancestors) / 2;
+  const auto shared = std::ranges::max_element(ancestors.begin(), middle, {}, clones_of);
+  const auto image = std::ranges::max_element(std::max(middle, shared + kParentsMergedMin + 1),
+                                              ancestors.end(), {}, clones_of);
+  const uint64_t shortened = *shared;
+  const uint64_t base = clones_of(*image) >= kClonesOfImageMin ? *image : ancestors.back();
   BeginMerge begin;
   begin.set_lineage(shortened);
   begin.mutable_merge()->set_reason(ParentMerge::DEPTH);

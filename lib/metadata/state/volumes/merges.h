@@ -45,6 +45,10 @@ inline bool IsAutomaticMerge(const FillRecord& fill) {
   return fill.has_merge() && fill.merge().reason() != ParentMerge::REBASE;
 }
 
+inline bool CopiesNothing(const ParentMerge& merge) {
+  return merge.has_copied_bytes() && merge.copied_bytes() == 0;
+}
+
 // Replaces any other merge of the lineage.
 void StartMerge(Records& r, uint64_t lineage, const ParentMerge& merge, Outcome& out);
 absl::Status ChangeMerge(Records& r, const FillChanged& change, Outcome& out);
