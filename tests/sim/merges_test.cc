@@ -422,6 +422,25 @@ TEST_F(MergesTest, AnImageIsShortenedOnceForAllOfItsGuests) {
   ExpectAllRight();
 }
 
+TEST_F(MergesTest, BoundImagesGoWithTheLastGuestAlsoAfterMerges) {
+  CreateFull("image0");
+  Freeze("image0");
+  for (uint32_t generation = 0; generation <= 25; ++generation) {
+    if (generation > 0) Update(generation, false);
+    VolumeUpdateRequest bind;
+    bind.set_name(absl::StrCat("image", generation));
+    bind.set_snapshot(true);
+    bind.set_bind(true);
+    Do(bind);
+  }
+  Clone("image25", "guest");
+  Rest();
+  EXPECT_FALSE(Get("image5").deleted());
+  Delete("guest");
+  Rest();
+  EXPECT_EQ(StoredBlocks(), 0u);
+}
+
 TEST_F(MergesTest, AMergeIsDueWhenItFreesASixthOfWhatItCopies) {
   RollBack();
   Delete("monday");

@@ -274,7 +274,8 @@ void Fills::OnReport(uint32_t client, const FillReport& message) {
       failed = {message.error(), context_.Now() + kFillRest, client};
       return Change(fill, 0, 0, 0, false);
     }
-    if (!message.done() && message.next() < fill.next() + kFillStep) return;
+    const uint32_t step = fill.has_merge() ? std::min(kFillStep, 1 + fill.end() / 16) : kFillStep;
+    if (!message.done() && message.next() < fill.next() + step) return;
     failed_.erase(lineage);
     if (message.done() && fill.has_merge()) EndSession(fill);
     return Change(fill, fill.client(), fill.generation(), message.next(), message.done());

@@ -98,6 +98,7 @@ void DropLine(Records& r, uint64_t lineage, Why why, Outcome& out) {
   line.set_dropped(true);
   line.set_since(line.version());  // whoever has an older one needs all of it: nothing is left
   line.set_has_foreign_parent(false);
+  line.clear_skipped_parents();
   std::vector<uint32_t> layers;
   std::vector<Records::Pair> removed;
   for (uint32_t at = OldestLayer(r, lineage); at != 0; at = NextNewer(r, lineage, at)) {
@@ -131,6 +132,9 @@ void DropLine(Records& r, uint64_t lineage, Why why, Outcome& out) {
     EraseLine(r, lineage, out);
   }
   ReleaseFormerParent(r, lineage, UINT32_MAX, out);
+  for (const Line::SkippedParent& skipped : before.skipped_parents()) {
+    Collect(r, skipped.lineage(), skipped.layer(), why, out);
+  }
   if (!before.has_foreign_parent()) return;
   Collect(r, before.parent_lineage(), before.parent_layer(), why, out);
 }

@@ -22,6 +22,7 @@ Line WholeLine(const Records& r, uint64_t lineage, uint32_t known) {
   Line line = *r.lines.Find(lineage);
   const uint32_t since = known < line.since() ? 0 : known;
   line.set_since(since);
+  line.clear_skipped_parents();
   if (since == 0) {
     auto it = r.layers.all().lower_bound({lineage, 0});
     for (; it != r.layers.all().end() && it->first.first == lineage; ++it) {

@@ -58,10 +58,36 @@ void CorrectFilledLines(Records& r, Outcome& out) {
   }
 }
 
+// The first merged parent that stays, and what those that go had noted themselves.
+void NoteSkippedParents(const Records& r, const std::vector<MergedLayers>& merged, Line& line) {
+  const auto before = line.skipped_parents();
+  line.clear_skipped_parents();
+  const auto keep = [&](const auto& all) {
+    for (const Line::SkippedParent& one : all) {
+      if (r.layers.contains({one.lineage(), one.layer()})) *line.add_skipped_parents() = one;
+    }
+  };
+  keep(before);
+  for (const MergedLayers& layers : merged) {
+    const bool goes = IsOnlyForOneClone(r, layers.lineage, layers.up_to);
+    const uint32_t stays = goes ? NextOlder(r, layers.lineage, layers.up_to) : layers.up_to;
+    if (stays == 0) {
+      keep(r.lines.Find(layers.lineage)->skipped_parents());
+      continue;
+    }
+    if (stays == layers.above) return;
+    Line::SkippedParent& skipped = *line.add_skipped_parents();
+    skipped.set_lineage(layers.lineage);
+    skipped.set_layer(stays);
+    return;
+  }
+}
+
 void FinishMerge(Records& r, uint64_t lineage, const ParentMerge& merge, Outcome& out) {
   const std::vector<MergedLayers> merged = LayersToMerge(r, lineage, merge);
   BumpLine(r, lineage, out);
   Line line = *r.lines.Find(lineage);
+  if (merge.reason() != ParentMerge::REBASE) NoteSkippedParents(r, merged, line);
   if (merge.base_lineage() == 0) {
     r.fills.Erase(lineage);
     ClearParent(line);
