@@ -37,8 +37,8 @@ ChunkStoreImpl::ChunkStoreImpl(const Options& options, const Superblock& superbl
       rest_timer_(core_.reactor, [this] { OnRest(); }),
       stall_timer_(core_.reactor, [this] {
         OnDeviceFailed(absl::DataLossError(
-            "so many of its records are damaged that no space can be freed: replace the disk, or "
-            "copy it to another one with 'storpool_disk salvage'"));
+            "no space can be freed, as when many of its records are damaged: replace the disk, or "
+            "copy it to a larger one with 'storpool_disk salvage'"));
       }) {
   std::ranges::copy(superblock.cluster, identity_.cluster.begin());
   identity_.disk = DiskId(superblock.disk);
@@ -121,10 +121,10 @@ void ChunkStoreImpl::TellRoom() {
 // Repairs need the log, too, so nothing would end this wait. A failed disk is left out of its chains.
 void ChunkStoreImpl::WatchStall() {
   constexpr Duration kStallMax = Duration::Seconds(5);
-  const bool is_stalled =
-      core_.log_waits && core_.ok() && core_.segments.unreadable_blocks() > 0 && !cleaner_.busy() &&
-      core_.segments.free_count() <= core_.room().kept_segments() &&
-      core_.segments.emptied_count() == 0;
+  const bool is_stalled = core_.log_waits && core_.ok() && !cleaner_.busy() &&
+                          (is_open_ ? core_.segments.unreadable_blocks() > 0 : !PartsAreBusy()) &&
+                          core_.segments.free_count() <= core_.room().kept_segments() &&
+                          core_.segments.emptied_count() == 0;
   if (is_stalled == stall_timer_.active()) return;
   is_stalled ? stall_timer_.StartIn(kStallMax) : stall_timer_.Stop();
 }

@@ -209,6 +209,7 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   env::Timer idle_timer_;
   env::Timer rest_timer_;
   env::Timer stall_timer_;
+  bool is_open_ = false;
   uint64_t position_ = 0;
   uint64_t reserved_bytes_ = 0;
   bool denied_ = false;     // Reserve said no since OnRoom

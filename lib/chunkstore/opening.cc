@@ -47,6 +47,7 @@ Task ChunkStoreImpl::Open(uint32_t* percent) {
     co_await core_.Progress();
   }
   if (percent != nullptr) *percent = 100;
+  is_open_ = true;
   co_return core_.failure;
 }
 

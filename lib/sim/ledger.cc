@@ -359,7 +359,10 @@ void Ledger::Compare(DiskId disk, ChainId id, Version up_to) {
                                    ", which the chain did not commit"));
     }
     const bool known = mine->second.identity != 0 && commit->second.identity != 0;
-    if (known && mine->second.identity != commit->second.identity) {
+    const bool was_emptied =
+        mine->second.lineage == commit->second.lineage && dropped_.contains(mine->second.lineage) &&
+        (mine->second.kind == EntryKind::kEmpty || commit->second.kind == EntryKind::kEmpty);
+    if (known && !was_emptied && mine->second.identity != commit->second.identity) {
       return Violated(absl::StrCat("I3: ", Name(disk, id), " version ", ToString(mine->first),
                                    " is not what another member has under it"));
     }

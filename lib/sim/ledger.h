@@ -73,6 +73,8 @@ class Ledger {
   };
   void Erased(const Erasure& erasure) { erasures_.insert(erasure); }
   std::set<Erasure> TakeErasures() { return std::exchange(erasures_, {}); }
+  // From now on its pending entries may be sent on as empty steps (4.8).
+  void Dropped(LineageId lineage) { dropped_.insert(lineage); }
   // A store was told to free a lineage whose line it still has as alive.
   void DroppedWithoutRecord(DiskId disk, LineageId lineage);
   // Alarms that this disk has lost something are expected from now on.
@@ -163,6 +165,7 @@ class Ledger {
   std::map<DiskId, std::map<ChainId, std::pair<uint64_t, Member>>> before_discards_;
   std::set<Erasure> erasures_;
   std::set<DiskId> rolled_back_;
+  std::set<LineageId> dropped_;
   uint64_t voided_ = 0;
   uint64_t scrub_steps_ = 0;
   std::map<DiskId, AtRest> at_rest_;  // in all lives

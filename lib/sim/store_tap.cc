@@ -67,12 +67,14 @@ uint64_t LedgerStore::AppendDropLineage(LineageId lineage) {
   const bool is_gone = gone_.contains(lineage) || (kept != lines().end() && kept->second.dropped);
   if (!is_gone) ledger_.DroppedWithoutRecord(disk_, lineage);
   ledger_.Erased({disk_, lineage});
+  ledger_.Dropped(lineage);
   return StoreTap::AppendDropLineage(lineage);
 }
 
 uint64_t LedgerStore::AppendLine(const model::Line& line) {
   if (line.dropped) {
     gone_.insert(line.lineage);
+    ledger_.Dropped(line.lineage);
     ledger_.Erased({disk_, line.lineage});
   }
   for (const model::RemovedLayer& removed : line.removed) {
