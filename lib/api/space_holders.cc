@@ -129,10 +129,46 @@ uint64_t FreedWith(const metadata::State& state, const metadata::Leader::Space& 
   return own.freed_bytes() + BytesOfPrivateParents(state, space, lineage, layer, line.filled());
 }
 
-// Sets `merge` if only a measurement of that can tell what a deletion would free.
+struct MergeAfterDeletion {
+  metadata::BeginMerge merge;  // of lineage 0: there is none
+  uint32_t oldest_layer = 0;
+};
+
+// Of a layer that only its one clone still needs then.
+metadata::BeginMerge MergeIntoClone(const metadata::State& state, uint64_t lineage,
+                                    uint32_t layer) {
+  metadata::BeginMerge merge;
+  const uint32_t older = state.NextOlder(lineage, layer);
+  if (older == 0) merge = metadata::MergeOfPrivateParents(state.records(), lineage);
+  if (merge.lineage() == 0) {
+    metadata::SetBaseBeneath(state.records(), {lineage, older, layer}, *merge.mutable_merge());
+  }
+  merge.set_lineage(FirstCloneOf(state, lineage, layer));
+  return merge;
+}
+
+// The merge that deleting the layer's snapshot makes possible, or may make worth its copy.
+MergeAfterDeletion MergeAfter(const metadata::State& state, uint64_t lineage, uint32_t layer) {
+  const uint32_t clones = state.Clones(lineage, layer);
+  const uint32_t newer = state.NextNewer(lineage, layer), older = state.NextOlder(lineage, layer);
+  if (clones == 1 && newer == 0) return {MergeIntoClone(state, lineage, layer)};
+  if (clones > 0) return {};
+  if (older == 0) {
+    const Line& line = *state.FindLine(lineage);
+    const bool drops_parent = line.has_filled() && newer >= line.filled().layer();
+    if (newer == 0 || drops_parent || state.merges().contains(lineage)) return {};
+    return {metadata::MergeOfPrivateParents(state.records(), lineage), newer};
+  }
+  const Volume* beneath = ObjectOf(state, lineage, older);
+  const bool stays = beneath != nullptr && !beneath->deleted() && !beneath->transient();
+  if (newer != 0 || stays || state.Clones(lineage, older) != 1) return {};
+  return {MergeIntoClone(state, lineage, older)};
+}
+
+// Sets `after` if only a measurement can tell all that a deletion would free.
 Holder DescribeHolder(const metadata::Leader& leader, const metadata::Leader::Space& space,
                       uint64_t lineage, uint32_t layer, const std::string& project,
-                      metadata::BeginMerge& merge) {
+                      MergeAfterDeletion& after) {
   const metadata::State& state = leader.state();
   const Volume* object = ObjectOf(state, lineage, layer);
   Holder holder;
@@ -152,20 +188,12 @@ Holder DescribeHolder(const metadata::Leader& leader, const metadata::Leader::Sp
     return holder;
   }
   holder.set_kind(object->has_trash() ? "trash" : object->snapshot() ? "snapshot" : "volume");
-  const uint32_t clones = state.Clones(lineage, layer);
-  const bool has_newer = state.NextNewer(lineage, layer) != 0;
-  if (clones == 0) {
+  after = MergeAfter(state, lineage, layer);
+  if (state.Clones(lineage, layer) == 0) {
     holder.set_freed_bytes(FreedWith(state, space, lineage, layer));
-    return holder;
+  } else {
+    holder.set_note(absl::StrCat("read by ", ReadersOf(state, lineage, layer, project)));
   }
-  holder.set_note(absl::StrCat("read by ", ReadersOf(state, lineage, layer, project)));
-  if (clones > 1 || has_newer) return holder;
-  const uint32_t older = state.NextOlder(lineage, layer);
-  if (older == 0) merge = metadata::MergeOfPrivateParents(state.records(), lineage);
-  if (merge.lineage() == 0) {
-    metadata::SetBaseBeneath(state.records(), {lineage, older, layer}, *merge.mutable_merge());
-  }
-  merge.set_lineage(FirstCloneOf(state, lineage, layer));
   return holder;
 }
 
@@ -187,9 +215,9 @@ void AddMergeOf(const absl::StatusOr<std::vector<metadata::MergeGauge::Amounts>>
   if (metadata::RowWorthMerging(*measured).empty()) return;
   const metadata::MergeGauge::Amounts amounts =
       metadata::SumOf(metadata::RowWorthMerging(*measured));
-  holder.set_freed_bytes(amounts.freed_bytes);
-  absl::StrAppend(holder.mutable_note(), "; freed by a merge that copies ",
-                  FormatSize(amounts.copied_bytes));
+  holder.set_freed_bytes(holder.freed_bytes() + amounts.freed_bytes);
+  absl::StrAppend(holder.mutable_note(), holder.note().empty() ? "" : "; ",
+                  "freed by a merge that copies ", FormatSize(amounts.copied_bytes));
 }
 
 }  // namespace
@@ -207,6 +235,9 @@ std::string WhyLayerStays(const metadata::Leader& leader, uint64_t lineage, uint
   const auto candidate = leader.merge_planner().candidates().find(clone);
   if (candidate != leader.merge_planner().candidates().end() && candidate->second.short_disk != 0) {
     return read + "; its merge waits for free space";
+  }
+  if (candidate != leader.merge_planner().candidates().end() && candidate->second.lacks_mirrors) {
+    return read + "; its merge waits until all mirrors are back";
   }
   return read + "; it is merged once that frees a sixth of what it copies";
 }
@@ -252,16 +283,19 @@ void Admin::ExplainSpace(const SpaceListRequest& request, Done<SpaceListAnswer> 
     all->answer.set_missing(space->missing);
     all->answer.set_generation(generation());
     for (const auto& [lineage, layer] : LayersOf(state(), volumes, project)) {
-      metadata::BeginMerge merge;
+      MergeAfterDeletion after;
       const int row = all->answer.holders_size();
       *all->answer.add_holders() =
-          DescribeHolder(leader_, *space, lineage, static_cast<uint32_t>(layer), project, merge);
-      if (merge.lineage() == 0 || state().cluster_level() < model::kMergesLevel) continue;
+          DescribeHolder(leader_, *space, lineage, static_cast<uint32_t>(layer), project, after);
+      if (after.merge.lineage() == 0 || state().cluster_level() < model::kMergesLevel) continue;
       ++all->waits_for;
-      leader_.merge_gauge().Measure(merge, [all, row](const auto& measured) {
-        AddMergeOf(measured, row, all->answer);
-        all->EndPart();
-      });
+      leader_.merge_gauge().Measure(
+          after.merge,
+          [all, row](const auto& measured) {
+            AddMergeOf(measured, row, all->answer);
+            all->EndPart();
+          },
+          after.oldest_layer);
     }
     all->answer.set_explains(true);
     all->EndPart();

@@ -244,8 +244,14 @@ void Admin::Call(const VolumeRebaseRequest& request, Done<ChangeAnswer> done) {
   auto measured =
       [this, command, volume = *volume, done = std::move(done)](
           const absl::StatusOr<std::vector<metadata::MergeGauge::Amounts>>& row) mutable {
-        if (!row.ok())
-          return Change(std::move(command), std::move(done));  // It waits for the nodes.
+        if (absl::IsAborted(row.status())) {  // Its parents have changed.
+          return Call(command.rebase_volume().rebase(), std::move(done));
+        }
+        if (!row.ok()) {
+          return done(metadata::BusyForNow(
+              absl::StrCat("what ", metadata::Called(volume), " must copy cannot be measured now: ",
+                           row.status().message(), "; see 'explain', and try again")));
+        }
         const uint64_t bytes = metadata::SumOf(*row).copied_bytes;
         if (const uint32_t disk =
                 metadata::DiskShortForMerge(state(), live(), volume.lineage(), bytes)) {

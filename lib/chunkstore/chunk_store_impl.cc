@@ -118,7 +118,7 @@ void ChunkStoreImpl::TellRoom() {
   events_->OnRoom();
 }
 
-// Repairs need the log, too, so nothing would end this wait. A failed disk is left out of its chains.
+// Repairs need the log, too, so nothing would end this wait. A failed disk leaves its chains.
 void ChunkStoreImpl::WatchStall() {
   constexpr Duration kStallMax = Duration::Seconds(5);
   const bool is_stalled = core_.log_waits && core_.ok() && !cleaner_.busy() &&

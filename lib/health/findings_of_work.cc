@@ -124,6 +124,19 @@ void AddMergeWithoutRoom(const metadata::State& state,
       .Remedy("delete or trim unneeded data", {"storpoolctl volume usedSpace"});
 }
 
+void AddMergeWithoutMirrors(const metadata::State& state, uint64_t lineage,
+                            const metadata::ParentMerge& merge, Findings& findings) {
+  const Volume* volume = metadata::UserOfLineage(state.records(), lineage);
+  if (volume == nullptr) return;
+  const std::string subject = metadata::Called(*volume);
+  findings
+      .Add(SeverityOfWait(merge), "fill-waits", subject,
+           absl::StrCat(subject, kCannotMerge, "its chains lack mirrors"))
+      .Because("after a merge, data that has all its copies now would have fewer")
+      .Until("all mirrors are back or rebuilt")
+      .Remedy("bring those disks back");
+}
+
 void AddRunningFill(const metadata::State& state, const metadata::FillRecord& fill,
                     const std::string& subject, const std::string& ends, Findings& findings) {
   findings
@@ -179,7 +192,11 @@ void AddFill(const metadata::Leader& leader, const metadata::FillRecord& fill, c
     AddDiscardRemedy(state, volume, draft.Remedy("bring those disks back"));
   } else if (const uint32_t disk = leader.fills().ShortDiskOf(fill.lineage());
              disk != 0 && state.FindDisk(disk) != nullptr) {
-    FindingDraft draft = waits(absl::StrCat("disk ", disk, " is nearly full"));
+    const auto is_running = [](const auto& one) { return !one.second.done(); };
+    const bool yields = fill.has_merge() && std::ranges::any_of(state.fills(), is_running);
+    FindingDraft draft = waits(absl::StrCat(
+        "disk ", disk, yields ? " may need its room for the running moves" : " is nearly full"));
+    if (yields) draft.Remedy("wait", {Do::WAIT, "storpoolctl --watch task list"});
     draft.RemedyByDisk(state, state.FindDisk(disk)->disk().node(), GroupsOf(disk, state))
         .Remedy("delete or trim unneeded data", {"storpoolctl volume usedSpace"});
     if (!moves) return;
@@ -196,6 +213,8 @@ void AddFill(const metadata::Leader& leader, const metadata::FillRecord& fill, c
       draft.Remedy("fix the cause; the copy is retried every 5 s");
     }
     AddDiscardRemedy(state, volume, draft);
+  } else if (leader.fills().WaitsForMirrors(fill)) {
+    AddMergeWithoutMirrors(state, fill.lineage(), fill.merge(), findings);
   } else if (!is_automatic) {
     AddRunningFill(state, fill, subject, ends, findings);
   }
@@ -254,6 +273,9 @@ Findings OfFills(const metadata::Leader& leader, Instant now) {
   }
   for (const auto& [lineage, candidate] : leader.merge_planner().candidates()) {
     AddMergeWithoutRoom(state, candidate, findings);
+    if (candidate.lacks_mirrors && candidate.short_disk == 0) {
+      AddMergeWithoutMirrors(state, lineage, candidate.merge.merge(), findings);
+    }
   }
   return findings;
 }

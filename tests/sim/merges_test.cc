@@ -1,257 +1,11 @@
 // Merges in a whole cluster (design 9.15): what a hundred rounds of updates and reverts store, copy
-// and read; rebases beside snapshots; and what the operator is told.
-#include <gtest/gtest.h>
-
-#include <algorithm>
+// and read, and rebases beside snapshots.
 #include <deque>
-#include <map>
-#include <optional>
-#include <set>
-#include <string>
-#include <utility>
-#include <vector>
 
-#include "absl/strings/match.h"
-#include "absl/strings/str_cat.h"
-#include "lib/base/limits.h"
-#include "lib/sim/merge_check.h"
-#include "tests/sim/recovery_scene.h"
+#include "tests/sim/merges_fixture.h"
 
 namespace storpool::sim {
 namespace {
-
-using block::BlockOp;
-
-// Knows of each visible volume and snapshot which write each block holds.
-class MergesTest : public testing::Test {
- protected:
-  static constexpr uint32_t kBlocks = 200;  // of an image, half in each of two chunks
-  using Image = std::map<uint32_t, uint32_t>;
-
-  explicit MergesTest(uint32_t level = model::kMergesLevel, int nodes = 1)
-      : scene_({.nodes = nodes,
-                .copies = static_cast<uint32_t>(nodes),
-                .level = level,
-                .seams = SeamsOfTest()}) {}
-  Seams SeamsOfTest() {
-    Seams seams;
-    seams.to_metadata = [this](const std::string&, ToMetadata& message) {
-      if (!message.has_heartbeat() || !room_blocks_) return;
-      for (DiskRoom& room : *message.mutable_heartbeat()->mutable_disks()) {
-        room.set_stored_bytes(room.usable_bytes() / 100 * 90 - *room_blocks_ * kBlockBytes);
-      }
-    };
-    seams.on_send = [this](const std::string&, wire::Message& message) {
-      if (const auto* read = std::get_if<wire::ReadRequest>(&message)) asked_.insert(read->lineage);
-      const auto* write = std::get_if<wire::WriteRequest>(&message);
-      if (write != nullptr && wire::IsFill(write->op)) copied_bytes_ += write->payload.size();
-    };
-    return seams;
-  }
-  template <class Request>
-  void Do(const Request& request) {
-    ASSERT_EQ(scene_.Call(request).status(), absl::OkStatus()) << request.ShortDebugString();
-  }
-  static uint64_t OffsetOf(uint32_t block) {
-    return uint64_t{block % 2} * kChunkBytes + uint64_t{block / 2} * kBlockBytes;
-  }
-  static int ByteOf(uint32_t write) { return 1 + static_cast<int>(write % 251); }
-
-  // These leave the volume detached.
-  void Write(const std::string& volume, uint32_t first, uint32_t count, bool trims = false) {
-    scene_.Attach(volume);
-    for (uint32_t i = first; i < first + count; ++i) {
-      ASSERT_EQ(scene_.Do(trims ? BlockOp::kTrim : BlockOp::kWrite, OffsetOf(i % kBlocks),
-                          kBlockBytes, ByteOf(++writes_), volume),
-                absl::OkStatus());
-      images_[volume][i % kBlocks] = writes_;
-      if (trims) images_[volume].erase(i % kBlocks);
-    }
-    scene_.Detach(volume);
-  }
-  void CreateFull(const std::string& volume) {
-    scene_.Create(volume);
-    Write(volume, 0, kBlocks);
-  }
-  void Clone(const std::string& parent, const std::string& volume) {
-    VolumeCreateRequest request;
-    request.set_name(volume);
-    request.set_parent(parent);
-    Do(request);
-    images_[volume] = images_.at(parent);
-  }
-  void Snapshot(const std::string& volume, const std::string& name) {
-    SnapshotCreateRequest request;
-    request.add_volumes()->set_volume(volume);
-    request.mutable_volumes(0)->set_name(name);
-    Do(request);
-    images_[name] = images_.at(volume);
-  }
-  void Freeze(const std::string& volume) {
-    VolumeFreezeRequest request;
-    request.set_name(volume);
-    Do(request);
-  }
-  void Revert(const std::string& volume, const std::string& snapshot) {
-    VolumeRevertRequest request;
-    request.set_name(volume);
-    request.set_to_snapshot(snapshot);
-    Do(request);
-    images_[volume] = images_.at(snapshot);
-  }
-  void Delete(const std::string& name) {
-    VolumeDeleteRequest request;
-    request.set_name(name);
-    request.set_snapshot(Get(name).snapshot());
-    Do(request);
-    images_.erase(name);
-  }
-  void Rebase(const std::string& name) {
-    VolumeRebaseRequest request;
-    request.set_name(name);
-    request.set_snapshot(Get(name).snapshot());
-    Do(request);
-  }
-  void AddTemplate(const std::string& name) {
-    PlacementGroupUpdateRequest group;
-    group.set_name(name);
-    group.add_add_disks(101);
-    Do(group);
-    metadata::Command create;
-    create.mutable_create_template()->set_name(name);
-    create.mutable_create_template()->set_replication(1);
-    create.mutable_create_template()->set_place_all(name);
-    ASSERT_EQ(scene_.cluster().metadata().Do(create).status(), absl::OkStatus());
-  }
-  void Move(const std::string& volume, const std::string& template_name) {
-    VolumeUpdateRequest request;
-    request.set_name(volume);
-    request.set_template_name(template_name);
-    Do(request);
-  }
-  void RaiseLevel() {
-    metadata::Command raise;
-    raise.mutable_raise_cluster_level()->set_to(model::kMergesLevel);
-    ASSERT_EQ(scene_.cluster().metadata().Do(raise).status(), absl::OkStatus());
-  }
-  void LimitCopies(uint64_t bytes_per_second) {
-    SettingsUpdateRequest limit;
-    limit.mutable_settings()->set_background_limit_bytes_per_second(bytes_per_second);
-    Do(limit);
-  }
-  // Clones the image, overwrites a hundredth, and freezes the result. Returns its name.
-  std::string Update(uint32_t generation, bool deletes_former = true) {
-    const std::string former = absl::StrCat("image", generation - 1);
-    const std::string name = absl::StrCat("image", generation);
-    Clone(former, name);
-    if (deletes_former) Delete(former);
-    Write(name, generation * kBlocks / 100, kBlocks / 100);
-    Freeze(name);
-    return name;
-  }
-
-  Volume Get(const std::string& name) { return scene_.state().FindVolume(name).value(); }
-  size_t DepthOf(const std::string& name) {
-    return scene_.state().Ancestors(Get(name).lineage()).size();
-  }
-  void Rest() {
-    EXPECT_EQ(AwaitMerges(scene_.cluster(), Duration::Seconds(300)), absl::OkStatus());
-    scene_.Run(3);
-  }
-  uint64_t StoredBlocks() {
-    return scene_.cluster().metadata().leader().live().room(101)->stored_bytes() / kBlockBytes -
-           2 * RecoveryScene::kChunks;  // of the scene's own volume
-  }
-  uint64_t DistinctBlocks() const {
-    std::set<uint32_t> writes;
-    for (const auto& [name, image] : images_) {
-      for (const auto& [block, write] : image) writes.insert(write);
-    }
-    return writes.size();
-  }
-  void ExpectRight(const std::string& name) {
-    const std::string reader = Get(name).snapshot() ? "reader" : name;
-    if (reader != name) Clone(name, reader);
-    scene_.Attach(reader);
-    for (uint32_t block = 0; block < kBlocks; ++block) {
-      const auto write = images_.at(name).find(block);
-      ASSERT_EQ(scene_.Read(block % 2, static_cast<int>(block / 2), reader),
-                write == images_.at(name).end() ? 0 : ByteOf(write->second))
-          << name << " block " << block;
-    }
-    scene_.Detach(reader);
-    if (reader != name) Delete(reader);
-  }
-  void ExpectAllRight() {
-    for (const auto& [name, image] : std::map(images_)) ExpectRight(name);
-  }
-  void ExpectFreeClonesOf(const std::string& snapshot) {
-    for (int i = 0; i < 20; ++i) Clone(snapshot, absl::StrCat("new", i));
-    Rest();
-    for (int i = 0; i < 20; ++i) {
-      EXPECT_EQ(Holders(absl::StrCat("new", i)).back().stored_bytes(), 0u);
-    }
-    scene_.Attach("new0");
-    asked_.clear();
-    EXPECT_EQ(scene_.Read(3, 0, "new0"), 0);
-    EXPECT_LE(asked_.size(), 10u);
-    scene_.Detach("new0");
-    for (int i = 0; i < 20; ++i) Delete(absl::StrCat("new", i));
-  }
-  std::vector<SpaceListAnswer::Holder> Holders(const std::string& volume) {
-    SpaceListRequest request;
-    request.add_names(volume);
-    request.set_explain(true);
-    const SpaceListAnswer answer = scene_.Call(request).value();
-    return {answer.holders().begin(), answer.holders().end()};
-  }
-  // It reads 12 MiB of the snapshot NAME-monday, and has overwritten 4 more.
-  void CreateLarge(const std::string& volume) {
-    const auto write = [&](uint64_t mibs) {
-      scene_.Attach(volume);
-      for (uint64_t mib = 0; mib < mibs; ++mib) {
-        ASSERT_EQ(scene_.Do(BlockOp::kWrite, mib << 20, 1 << 20, 1, volume), absl::OkStatus());
-      }
-      scene_.Detach(volume);
-    };
-    scene_.Create(volume);
-    images_[volume];
-    write(16);
-    Snapshot(volume, volume + "-monday");
-    Snapshot(volume, volume + "-tuesday");
-    Revert(volume, volume + "-monday");
-    Delete(volume + "-tuesday");
-    write(4);
-  }
-  // Deletes it, and compares what that frees with what was said for the volume.
-  void ExpectFreedAsSaid(const std::string& snapshot, const std::string& volume) {
-    Rest();
-    const uint64_t before = StoredBlocks();
-    const std::vector<SpaceListAnswer::Holder> holders = Holders(volume);
-    const uint64_t said =
-        std::ranges::find(holders, snapshot, &SpaceListAnswer::Holder::name)->freed_bytes();
-    Delete(snapshot);
-    Rest();
-    EXPECT_GT(said, 0u) << snapshot;
-    EXPECT_EQ((before - StoredBlocks()) * kBlockBytes, said) << snapshot;
-  }
-  // "db" has gone back past "tuesday" to "monday".
-  void RollBack() {
-    CreateFull("db");
-    Snapshot("db", "monday");
-    Write("db", 0, 10);
-    Snapshot("db", "tuesday");
-    Revert("db", "monday");
-    Delete("tuesday");
-  }
-
-  std::optional<int64_t> room_blocks_;  // that disks claim to have for merges
-  uint64_t copied_bytes_ = 0;
-  std::set<LineageId> asked_;
-  uint32_t writes_ = 0;
-  std::map<std::string, Image> images_;
-  RecoveryScene scene_;
-};
 
 TEST_F(MergesTest, AHundredUpdatesOfAnImage) {
   CreateFull("image0");
@@ -497,111 +251,6 @@ TEST_F(MergesTest, ALateCopyLosesToAnEarlierWriteWhenTheirLayersAreMerged) {
   ExpectAllRight();
 }
 
-TEST_F(MergesTest, WithoutRoomAFindingSaysSo) {
-  RollBack();
-  Write("db", 0, 100);
-  room_blocks_ = -1000;
-  scene_.Run(2);
-  Delete("monday");
-  scene_.Run(10);
-  EXPECT_EQ(copied_bytes_, 0u);
-  EXPECT_TRUE(absl::StartsWith(
-      scene_.FindingOf("fill-waits").value_or(Finding()).text(),
-      "volume db cannot be merged with its parents: disk 101 has no room for the copy"));
-  Write("db", 100, 100);  // Now there is nothing to copy.
-  ASSERT_TRUE(scene_.Await([&] { return DepthOf("db") == 0; }));
-  EXPECT_EQ(scene_.FindingOf("fill-waits"), std::nullopt);
-  ExpectAllRight();
-}
-
-TEST_F(MergesTest, EachDeletionFreesWhatWasSaid) {
-  RollBack();
-  Write("db", 0, 60);
-  Snapshot("db", "wednesday");
-  Write("db", 50, 30);
-  for (const char* name : {"monday", "wednesday"}) ExpectFreedAsSaid(name, "db");
-}
-
-TEST_F(MergesTest, ASnapshotIsSaidToFreeTheDeletedParentsThatOnlyItReads) {
-  CreateFull("image0");
-  Freeze("image0");
-  Clone(Update(1), "web");
-  Write("web", 0, kBlocks);
-  ExpectFreedAsSaid("image1", "web");
-}
-
-TEST_F(MergesTest, ASnapshotOfAMovingVolumeIsSaidToHoldItsFormerData) {
-  AddTemplate("u");
-  CreateLarge("db");
-  LimitCopies(1 << 20);
-  Move("db", "u");
-  Snapshot("db", "hour");
-  LimitCopies(1 << 30);
-  scene_.Run(10);
-  const std::vector<SpaceListAnswer::Holder> holders = Holders("db");
-  EXPECT_TRUE(absl::StartsWith(
-      std::ranges::find(holders, "former data", &SpaceListAnswer::Holder::kind)->note(),
-      "read by snapshot hour"));
-  ExpectFreedAsSaid("hour", "db");
-}
-
-TEST_F(MergesTest, MergesThatDoNotFitTogetherRunOneAfterAnother) {
-  for (const char* name : {"db", "web"}) CreateLarge(name);
-  LimitCopies(4 << 20);
-  room_blocks_ = 20 * 256;
-  scene_.Run(2);
-  for (const char* name : {"db-monday", "web-monday"}) Delete(name);
-  EXPECT_TRUE(scene_.Await([&] {
-    EXPECT_LE(scene_.state().merges().size(), 1u);
-    return DepthOf("db") + DepthOf("web") == 0;
-  }));
-}
-
-TEST_F(MergesTest, AMergeLeavesAMoveItsRoom) {
-  AddTemplate("u");
-  for (const char* name : {"db", "web"}) CreateLarge(name);
-  LimitCopies(4 << 20);
-  room_blocks_ = 20 * 256;
-  scene_.Run(2);
-  Move("web", "u");
-  Delete("db-monday");
-  EXPECT_TRUE(scene_.Await([&] {
-    EXPECT_TRUE(scene_.state().merges().empty() || DepthOf("web") == 0);
-    return DepthOf("db") == 0;
-  }));
-}
-
-TEST_F(MergesTest, ARebaseThatDoesNotFitIsRefused) {
-  CreateLarge("db");
-  room_blocks_ = 11 * 256;
-  scene_.Run(2);
-  VolumeRebaseRequest rebase;
-  rebase.set_name("db");
-  const absl::Status refusal = scene_.Call(rebase).status();
-  EXPECT_TRUE(absl::StartsWith(refusal.message(), "volume db must copy 12 MiB")) << refusal;
-  EXPECT_TRUE(scene_.state().merges().empty());
-  room_blocks_ = 13 * 256;
-  scene_.Run(2);
-  Do(rebase);
-  EXPECT_TRUE(scene_.Await([&] { return DepthOf("db") == 0; }));
-}
-
-TEST_F(MergesTest, TheNearImageIsShortenedAlthoughTheFirstHasMoreGuests) {
-  CreateFull("image0");
-  Freeze("image0");
-  for (int i = 0; i < 5; ++i) Clone("image0", absl::StrCat("old", i));
-  for (uint32_t generation = 1; generation <= 8; ++generation) Update(generation, false);
-  for (const char* guest : {"one", "two"}) Clone("image8", guest);
-  for (const std::string guest : {"one", "two"}) {
-    Snapshot(guest, guest + "-monday");
-    Snapshot(guest, guest + "-tuesday");
-    Revert(guest, guest + "-monday");
-    Rest();
-  }
-  EXPECT_EQ(DepthOf("image8"), 1u);
-  EXPECT_EQ(copied_bytes_, uint64_t{7} * kBlocks / 100 * kBlockBytes);
-}
-
 class MergesOfMirrorsTest : public MergesTest {
  protected:
   MergesOfMirrorsTest() : MergesTest(model::kMergesLevel, /*nodes=*/3) {}
@@ -621,6 +270,23 @@ TEST_F(MergesOfMirrorsTest, AMirrorThatMissedAMergeCatchesUpAndIsNamedMeanwhile)
   scene_.Start({3});
   EXPECT_TRUE(scene_.Heals());
   ExpectAllRight();
+}
+
+TEST_F(MergesOfMirrorsTest, NoMergeBeginsOrEndsWhileAMirrorIsAway) {
+  for (const char* name : {"db", "web"}) CreateLarge(name);
+  LimitCopies(1 << 20);
+  Delete("db-monday");
+  ASSERT_TRUE(scene_.Await([&] { return !scene_.state().merges().empty(); }));
+  scene_.Stop({3});
+  Delete("web-monday");
+  LimitCopies(1 << 30);
+  scene_.Run(20);
+  EXPECT_EQ(DepthOf("db") + DepthOf("web"), 2u);
+  EXPECT_EQ(scene_.state().merges().size(), 1u);
+  EXPECT_TRUE(absl::EndsWith(scene_.FindingOf("fill-waits").value_or(Finding()).text(),
+                             "its chains lack mirrors"));
+  scene_.Start({3});
+  EXPECT_TRUE(scene_.Await([&] { return DepthOf("db") + DepthOf("web") == 0; }));
 }
 
 class MergesOfReleasesTest : public MergesTest {

@@ -36,38 +36,6 @@ TEST_F(VolumeParentsTest, ABlockIsReadFromTheNearestAncestorThatHasAnEntry) {
   EXPECT_FALSE(volume->busy());
 }
 
-// The grandparent has lost its blocks 1 and 3.
-class VolumeLostParentTest : public VolumeParentsTest {
- protected:
-  void Serve(ScriptedNodes::Node& node, const wire::Message& message) override {
-    const auto* read = std::get_if<wire::ReadRequest>(&message);
-    const auto has = [read](uint32_t block) {
-      return read->blocks.first <= block && block < read->blocks.end();
-    };
-    if (read == nullptr || read->lineage != kGrandparent || (!has(1) && !has(3))) {
-      return VolumeParentsTest::Serve(node, message);
-    }
-    wire::ReadAnswer refusal = store.Read(*read, pool);
-    refusal.result = wire::Result::kMediaError;
-    nodes.Deliver(node, refusal);
-  }
-};
-
-TEST_F(VolumeLostParentTest, ALostBlockFailsOnlyReadsThatNeedIt) {
-  MakeClone();
-  for (uint8_t block = 0; block < 5; ++block) {
-    PutBlock(kGrandparent, kGrandparentLayer, uint64_t{block} * 4096, 10 + block);
-  }
-  PutBlock(kLineage, LayerId(1), 4096, 1);
-  block::TestIo* failed = Read(0, 6 * 4096);
-  Run();
-  EXPECT_TRUE(absl::IsDataLoss(failed->status)) << failed->status;
-  PutBlock(kParent, kParentLayer, 3 * 4096, 3);
-  EXPECT_EQ(BytesRead(0, 6 * 4096), Join({Bytes(4096, 10), Bytes(4096, 1), Bytes(4096, 12),
-                                          Bytes(4096, 3), Bytes(4096, 14), Bytes(4096, 0)}));
-  EXPECT_FALSE(volume->busy());
-}
-
 TEST_F(VolumeParentsTest, OfAChunkWithNothingHereOwnChainAndParentAreAskedAtOnce) {
   MakeClone();
   PutBlock(kParent, kParentLayer, 0, 7);

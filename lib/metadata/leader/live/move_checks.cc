@@ -79,15 +79,33 @@ Shares SharesOfDisks(const State& state, uint32_t table, uint64_t bytes) {
   return shares;
 }
 
+// Without replication.
+uint64_t BytesInTablesOfParents(const State& state, const LiveView& live, uint64_t lineage) {
+  std::set<uint32_t> tables;
+  for (const uint64_t parent : state.Ancestors(lineage))
+    tables.insert(state.FindLine(parent)->table());
+  uint64_t bytes = 0;
+  for (const uint32_t table : tables) {
+    for (const uint32_t disk : state.DisksOfTable(table)) {
+      const DiskRoom* room = live.room(disk);
+      if (room != nullptr) bytes += room->stored_bytes() / state.FindTable(table)->replication();
+    }
+  }
+  return bytes;
+}
+
 // The most that other lineages' fills or merges may still copy to these disks.
-void AddCopiesLeft(const State& state, const std::map<uint64_t, FillRecord>& fills, uint64_t own,
-                   Shares& needed) {
+void AddCopiesLeft(const State& state, const LiveView& live,
+                   const std::map<uint64_t, FillRecord>& fills, uint64_t own, Shares& needed) {
   for (const auto& [lineage, fill] : fills) {
     if (lineage == own || fill.done() || fill.returns() || fill.next() >= fill.end()) continue;
-    const uint64_t per_chunk =
-        fill.merge().has_copied_bytes() ? fill.merge().copied_bytes() / fill.end() : kChunkBytes;
-    for (const auto& [disk, bytes] : SharesOfDisks(state, state.FindLine(lineage)->table(),
-                                                   per_chunk * (fill.end() - fill.next()))) {
+    // Not a share of it by progress: the data may all lie at the end.
+    const uint64_t most = fill.merge().has_copied_bytes()
+                              ? fill.merge().copied_bytes()
+                              : BytesInTablesOfParents(state, live, lineage);
+    const uint64_t left_bytes = std::min(most, uint64_t{fill.end() - fill.next()} * kChunkBytes);
+    for (const auto& [disk, bytes] :
+         SharesOfDisks(state, state.FindLine(lineage)->table(), left_bytes)) {
       if (needed.contains(disk)) needed[disk] += bytes;
     }
   }
@@ -126,9 +144,17 @@ uint32_t DiskOfTableAmong(const State& state, uint32_t table, const std::set<uin
   return found == holders.end() ? 0 : *found;
 }
 
+bool LacksMirrors(const State& state, const LiveView& live, uint32_t table) {
+  uint32_t copies = state.FindTable(table)->replication();
+  for (const uint32_t chain : state.ChainsOfTable(table)) {
+    copies = std::min<uint32_t>(copies, state.FindChain(chain)->desired_size());
+  }
+  return !WhyTooFewCopies(state, live, table, copies).empty();
+}
+
 uint32_t DiskThatPausesMerges(const State& state, const LiveView& live, uint32_t table) {
   Shares needed = SharesOfDisks(state, table, 0);
-  AddCopiesLeft(state, state.fills(), 0, needed);
+  AddCopiesLeft(state, live, state.fills(), 0, needed);
   for (const auto& [disk, room] : RoomsAsPlanned(state, live)) {
     if (needed.contains(disk) && !FitsMerges(state, room, needed[disk])) return disk;
   }
@@ -139,8 +165,8 @@ uint32_t DiskShortForMerge(const State& state, const LiveView& live, uint64_t li
                            uint64_t copied_bytes) {
   if (copied_bytes == 0) return 0;
   Shares needed = SharesOfDisks(state, state.FindLine(lineage)->table(), copied_bytes);
-  AddCopiesLeft(state, state.fills(), lineage, needed);
-  AddCopiesLeft(state, state.merges(), lineage, needed);
+  AddCopiesLeft(state, live, state.fills(), lineage, needed);
+  AddCopiesLeft(state, live, state.merges(), lineage, needed);
   for (const auto& [disk, room] : RoomsAsPlanned(state, live)) {
     if (!needed.contains(disk) || room.usable_bytes() == 0) continue;
     // What chains have reserved is of no use to the guests of other chains.

@@ -21,6 +21,8 @@ std::set<uint32_t> DisksShortOfSpace(const State& state, const LiveView& live);
 // One of `disks` that holds chains of the table, or is to; 0 if there is none.
 uint32_t DiskOfTableAmong(const State& state, uint32_t table, const std::set<uint32_t>& disks);
 
+// Some chain of the table serves with fewer copies than it is to have.
+bool LacksMirrors(const State& state, const LiveView& live, uint32_t table);
 // A disk of the table on which merges come near to cancelling a move or purging the trash; 0 if
 // there is none.
 uint32_t DiskThatPausesMerges(const State& state, const LiveView& live, uint32_t table);

@@ -111,6 +111,7 @@ std::map<uint64_t, const FillRecord*> Fills::Runnable() const {
 Fills::Order Fills::OrderFor(const FillRecord& fill, size_t count,
                              const std::set<uint32_t>& short_disks) const {
   Order order{fill.volume(), fill.client(), fill.generation(), 0, 0, state_.cluster_level()};
+  order.lacks_mirrors = WaitsForMirrors(fill);
   // Any two of them may be copying to the same disk.
   const auto limit_to = [&](uint64_t bytes_per_second) {
     const uint64_t share = std::max<uint64_t>(bytes_per_second / count, 1);
@@ -186,6 +187,11 @@ uint32_t Fills::ShortDiskOf(uint64_t lineage) const {
   return order == orders_.end() ? 0 : order->second.short_disk;
 }
 
+bool Fills::WaitsForMirrors(const FillRecord& fill) const {
+  return IsAutomaticMerge(fill) &&
+         LacksMirrors(state_, context_.live, state_.FindLine(fill.lineage())->table());
+}
+
 void Fills::OnClientHere(uint32_t client) {
   std::erase_if(orders_, [&](const auto& order) { return order.second.client == client; });
 }
@@ -228,7 +234,7 @@ void Fills::SendOrder(const FillRecord& fill, const Order& wanted) {
     order.set_base_layer(fill.merge().base_layer());
   }
   order.set_bytes_per_second(wanted.bytes_per_second);
-  order.set_waits(wanted.short_disk != 0);
+  order.set_waits(wanted.short_disk != 0 || wanted.lacks_mirrors);
   order.set_cluster_level(wanted.cluster_level);
   context_.peers.Send(PeerKind::kClient, fill.client(), message);
 }
@@ -273,6 +279,12 @@ void Fills::OnReport(uint32_t client, const FillReport& message) {
       }
       failed = {message.error(), context_.Now() + kFillRest, client};
       return Change(fill, 0, 0, 0, false);
+    }
+    if (message.done() && WaitsForMirrors(fill)) {
+      // When they are back the order changes, and the client reports again.
+      if (const auto order = orders_.find(lineage); order != orders_.end())
+        order->second.lacks_mirrors = true;
+      return;
     }
     const uint32_t step = fill.has_merge() ? std::min(kFillStep, 1 + fill.end() / 16) : kFillStep;
     if (!message.done() && message.next() < fill.next() + step) return;

@@ -33,6 +33,8 @@ class Fills {
   std::string ErrorOf(uint64_t lineage) const;
   // The disk that the copy waits for space on; 0: none.
   uint32_t ShortDiskOf(uint64_t lineage) const;
+  // A recovery from a mirror that missed a merge would lose old data that nobody has changed.
+  bool WaitsForMirrors(const FillRecord& fill) const;
   void OnReport(uint32_t client, const FillReport& message);
 
  private:
@@ -43,6 +45,7 @@ class Fills {
     uint64_t bytes_per_second = 0;
     uint32_t short_disk = 0;
     uint32_t cluster_level = 0;
+    bool lacks_mirrors = false;
     bool operator==(const Order&) const = default;
   };
 

@@ -51,14 +51,14 @@ std::span<const MergeGauge::Amounts> RowWorthMerging(std::span<const MergeGauge:
   return row;
 }
 
-void MergeGauge::Measure(const BeginMerge& merge, Done done) {
-  queue_.emplace_back(merge, std::move(done));
+void MergeGauge::Measure(const BeginMerge& merge, Done done, uint32_t oldest_layer) {
+  queue_.push_back({merge, std::move(done), oldest_layer});
   if (queue_.size() == 1) Begin();
 }
 
 void MergeGauge::End(absl::StatusOr<std::vector<Amounts>> result) {
   hidden_.clear();
-  queue_.front().second(std::move(result));
+  queue_.front().done(std::move(result));
   queue_.pop_front();
   if (!queue_.empty()) Begin();
 }
@@ -86,7 +86,8 @@ void MergeGauge::FindChunks() {
       stride_ = stride_ / 4 | 1;
       return FindChunks();
     }
-    const uint32_t oldest = OldestLayer(state_.records(), merge().lineage());
+    const uint32_t oldest =
+        std::max(queue_.front().oldest_layer, OldestLayer(state_.records(), merge().lineage()));
     AskSample({merge().lineage(), 0, oldest}, /*holes=*/true, [this](Bitmaps own) {
       hidden_ = std::move(own);
       CountNext();

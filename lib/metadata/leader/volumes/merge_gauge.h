@@ -34,14 +34,21 @@ class MergeGauge {
       : state_(context.state), queries_(queries) {}
 
   bool busy() const { return !queue_.empty(); }
-  void Measure(const BeginMerge& merge, Done done);
+  // `oldest_layer`, if not 0: as if the layers beneath that were deleted.
+  void Measure(const BeginMerge& merge, Done done, uint32_t oldest_layer = 0);
 
  private:
   using Bitmaps = ChangedBlockQueries::Bitmaps;
 
+  struct Request {
+    BeginMerge merge;
+    Done done;
+    uint32_t oldest_layer = 0;
+  };
+
   void Begin();
   void End(absl::StatusOr<std::vector<Amounts>> result);
-  const BeginMerge& merge() const { return queue_.front().first; }
+  const BeginMerge& merge() const { return queue_.front().merge; }
   void FindChunks();
   void TakeSample(const Bitmaps& data);
   void CountNext();
@@ -50,7 +57,7 @@ class MergeGauge {
 
   const State& state_;
   ChangedBlockQueries& queries_;
-  std::deque<std::pair<BeginMerge, Done>> queue_;  // The rest is about its first.
+  std::deque<Request> queue_;  // The rest is about its first.
   std::vector<MergedLayers> layers_;
   uint32_t stride_ = 1;
   std::vector<uint32_t> sample_;  // chunks

@@ -81,6 +81,7 @@ void MergePlanner::FindCandidates(Instant now) {
       const Candidate& old = known->second;
       if (old.basis == candidate.basis) candidate.measure_at = old.measure_at;
       candidate.short_disk = old.short_disk;
+      candidate.lacks_mirrors = old.lacks_mirrors;
       candidate.amounts = old.amounts;
     }
     candidate.merge = merge;
@@ -109,10 +110,14 @@ bool MergePlanner::MayBegin(uint64_t lineage) const {
   const std::vector<uint64_t> ancestors = Ancestors(r, lineage);
   int64_t running = 0;
   for (const auto& [other, fill] : r.merges.all()) {
-    if (fill.merge().reason() == ParentMerge::REBASE) continue;
-    const bool rests = fill.client() == 0 && fill.generation() != 0;  // It has failed.
-    running +=
-        !rests && DiskThatPausesMerges(state_, context_.live, r.lines.Find(other)->table()) == 0;
+    // One that has failed or lacks room may never end, unless another one replaces it.
+    const bool rests = fill.client() == 0 && fill.generation() != 0;
+    if (!IsAutomaticMerge(fill) || rests ||
+        (!CopiesNothing(fill.merge()) &&
+         DiskThatPausesMerges(state_, context_.live, r.lines.Find(other)->table()) != 0)) {
+      continue;
+    }
+    ++running;
     if (std::ranges::contains(ancestors, other) ||
         std::ranges::contains(Ancestors(r, other), lineage)) {
       return false;
@@ -125,6 +130,7 @@ void MergePlanner::OnMeasured(Candidate& candidate, std::span<const MergeGauge::
   const Records& r = state_.records();
   if (candidate.basis.reason == ParentMerge::SPACE) amounts = RowWorthMerging(amounts);
   candidate.short_disk = 0;
+  candidate.lacks_mirrors = false;
   if (amounts.empty()) {
     if (!candidate.basis.is_written) candidate.measure_at.reset();
     return;
@@ -137,7 +143,9 @@ void MergePlanner::OnMeasured(Candidate& candidate, std::span<const MergeGauge::
   begin.mutable_merge()->set_copied_bytes(candidate.amounts.copied_bytes);
   candidate.short_disk =
       DiskShortForMerge(state_, context_.live, begin.lineage(), candidate.amounts.copied_bytes);
-  if (candidate.short_disk != 0) return;
+  candidate.lacks_mirrors =
+      LacksMirrors(state_, context_.live, r.lines.Find(begin.lineage())->table());
+  if (candidate.short_disk != 0 || candidate.lacks_mirrors) return;
   is_proposing_ = true;
   context_.propose(std::move(command),
                    [this](const absl::StatusOr<CommandResult>&) { is_proposing_ = false; });

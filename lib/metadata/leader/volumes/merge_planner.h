@@ -2,7 +2,7 @@
 // of long rows of clones.
 //
 // Invariants: it keeps nothing that a new leader could not find again. A merge begins only where
-// its copy fits, and none while another one changes the same row of parents.
+// its copy fits and all mirrors serve, and none while another one changes the same row of parents.
 #pragma once
 
 #include <cstdint>
@@ -33,6 +33,7 @@ class MergePlanner {
     Basis basis;
     std::optional<Instant> measure_at;  // none: it is not due, and that cannot change by itself
     uint32_t short_disk = 0;            // it is due, but this disk has no room for it
+    bool lacks_mirrors = false;         // it is due, but its chains lack some
     MergeGauge::Amounts amounts;        // of what is due
   };
 

@@ -163,10 +163,10 @@ BeginMerge MergeForDepth(const Records& r, uint64_t lineage) {
   const auto clones_of = std::bind_front(CountClonesOfLineage, std::cref(r));
   const auto middle = ancestors.begin() + std::ssize(ancestors) / 2;
   const auto shared = std::ranges::max_element(ancestors.begin(), middle, {}, clones_of);
-  const auto image = std::ranges::max_element(std::max(middle, shared + kParentsMergedMin + 1),
-                                              ancestors.end(), {}, clones_of);
   const uint64_t shortened = *shared;
-  const uint64_t base = clones_of(*image) >= kClonesOfImageMin ? *image : ancestors.back();
+  const uint64_t base =
+      *std::find_if(std::max(middle, shared + kParentsMergedMin + 1), ancestors.end() - 1,
+                    [&](uint64_t one) { return clones_of(one) >= kClonesOfImageMin; });
   BeginMerge begin;
   begin.set_lineage(shortened);
   begin.mutable_merge()->set_reason(ParentMerge::DEPTH);
