@@ -58,6 +58,13 @@ bool MayRunFills(const State& state, const ClientRecord& client) {
   return RestrictedHostOfClient(state, client.id()) == nullptr && !IsWitness(state, client.host());
 }
 
+// Nobody watches a merge, so it also leaves a client that stands still.
+bool Fills::IsAwake(uint32_t client, const FillRecord& fill) const {
+  const PeerFacts facts = context_.live.client(client);
+  return facts.up &&
+         (!fill.has_merge() || context_.Now() - facts.last_heard < context_.options.ejection);
+}
+
 // 0 if there is none. Programs with leased ids come and go, so they are a last resort.
 uint32_t Fills::BestClientFor(const FillRecord& fill) const {
   const std::set<uint32_t> nodes = NodesOfFill(state_, fill);
@@ -79,7 +86,7 @@ uint32_t Fills::BestClientFor(const FillRecord& fill) const {
   };
   const ClientRecord* best = nullptr;
   for (const auto& [id, client] : state_.clients()) {
-    if (!context_.live.client(client.id()).up || client.lease_ended()) continue;
+    if (!IsAwake(client.id(), fill) || client.lease_ended()) continue;
     if (!MayRunFills(state_, client)) continue;
     if (best == nullptr || cost(client) < cost(*best)) best = &client;
   }
@@ -166,9 +173,11 @@ void Fills::Decide() {
       if (!changing_.contains(lineage)) SendStop(lineage, fill.client(), fill.generation());
       orders_.erase(lineage);
       Change(fill, 0, 0, 0, false);
-    } else if (!context_.live.client(fill.client()).up) {
+    } else if (!IsAwake(fill.client(), fill)) {
       if (context_.Now() - context_.live.client(fill.client()).last_heard >=
           context_.options.ejection) {
+        if (fill.has_merge() && orders_.erase(lineage) > 0)
+          SendStop(lineage, fill.client(), fill.generation());
         Change(fill, 0, 0, 0, false);
       }
     } else if (std::exchange(orders_[lineage], order) != order) {

@@ -49,6 +49,7 @@ class Fills {
     bool operator==(const Order&) const = default;
   };
 
+  bool IsAwake(uint32_t client, const FillRecord& fill) const;
   uint32_t BestClientFor(const FillRecord& fill) const;
   bool NeedsAnotherClient(const FillRecord& fill) const;
   // Unfinished fills, and merges that none of them holds up. A lineage has one of them at most.
