@@ -78,7 +78,9 @@ TEST(ResyncTest, FullDisksKeepAllCopiesAcrossRestartsAndPowerCuts) {
       const uint64_t& sent_bytes = scene.cluster().site().traffic.resync_bytes;
       const uint64_t before = sent_bytes;
       scene.node(id).Start();
-      ASSERT_TRUE(scene.Await([&] { return sent_bytes > before + kMib; }));
+      World& world = scene.cluster().world();  // A whole resync may fit between two looks of Await.
+      ASSERT_TRUE(world.RunUntil(world.now() + Duration::Seconds(150),
+                                 [&] { return sent_bytes > before + kMib; }));
       ASSERT_FALSE(scene.cluster().CheckHealthy().ok());
       scene.Stop({id});
     }
