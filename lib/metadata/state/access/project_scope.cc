@@ -149,6 +149,7 @@ constexpr ClassifiedFields kClassifiedFields[] = {
     {"metadata.FreezeVolume", kNested, "freeze"},
     {"metadata.RevertVolume", kNested, "revert"},
     {"metadata.RebaseVolume", kNested, "rebase"},
+    {"metadata.RebaseVolume", kPlain, "copied_bytes"},
     {"metadata.CreateSnapshots", kPlain, "now_seconds lifetime_end_seconds"},
     {"metadata.CreateSnapshots", kNested, "create"},
     {"metadata.Attach", kPlain, "rights snapshot exclusive write_lock"},
