@@ -134,8 +134,8 @@ void Admin::Call(const SnapshotChangesRequest& request, Done<SnapshotChangesAnsw
   }
   metadata::Caller caller = done.caller();
   auto report = [this, request, asked = *between, end, done = std::move(done)](
-                    const absl::StatusOr<metadata::ChangedBlockQueries::Bitmaps>& marks) mutable {
-    if (!marks.ok()) return done(marks.status());
+                    const absl::StatusOr<metadata::ChangedBlockQueries::Answer>& found) mutable {
+    if (!found.ok()) return done(found.status());
     // Entries of a layer that went meanwhile were on their way to another one.
     const absl::StatusOr<Between> now = WhatIsBetween(state(), request);
     if (!now.ok()) return done(now.status());
@@ -147,7 +147,7 @@ void Admin::Call(const SnapshotChangesRequest& request, Done<SnapshotChangesAnsw
     answer.set_size_bytes(asked.size_bytes);
     answer.set_next_offset_bytes(end);
     answer.set_generation(generation());
-    AddRanges(asked, *marks, request.offset_bytes(), answer);
+    AddRanges(asked, found->marks, request.offset_bytes(), answer);
     done(std::move(answer));
   };
   leader_.changed_block_queries().Ask(orders, std::move(report), std::move(caller));

@@ -228,8 +228,13 @@ struct LayerCounter {
     LayerId above, up_to;
     bool holes = false;  // count, too
     ChunkIndex end;
-    uint32_t stride = 1;                      // only chunks whose index is a multiple of it
+    uint64_t priority_min = 0;                // not 0: only a sample of the chunks (design 9.15)
     std::map<uint64_t, uint64_t> marks = {};  // a bit for each block, by strip of the volume
+    struct Sampled {
+      uint32_t blocks = 0;
+      uint64_t priority = 0;
+    };
+    std::map<ChunkIndex, Sampled> sample = {};  // those of its chunks that have marks
   };
   std::optional<Marking> marking;
 };

@@ -34,6 +34,16 @@ void MarkUncertain(const UncertainRanges& uncertain, const ChunkKey& key, LayerC
   }
 }
 
+// The chance of a priority above some mark is in proportion to the chunk's data. Multiples of the
+// golden ratio spread the fractions evenly, also over chunks at regular distances.
+LayerCounter::Marking::Sampled SampledOf(const Chunk& chunk) {
+  constexpr uint32_t kGoldenRatio = 0x9e3779b9;
+  const uint32_t fraction = (chunk.name.chunk.value() + 1) * kGoldenRatio;
+  const uint64_t blocks =
+      std::clamp<uint64_t>(uint64_t{chunk.data_blocks} + chunk.backlog, 1, kBlocksPerChunk);
+  return {static_cast<uint32_t>(blocks), (blocks << 32) / (uint64_t{fraction} + 1)};
+}
+
 // Whole strips, from counter->next_block on. False: the chunk is not at its end.
 bool CountChunk(const Index& index, const Chunk& chunk, uint64_t until_step, Index::Hold& hold,
                 LayerCounter* counter) {
@@ -146,11 +156,17 @@ void ChunkStoreImpl::CountLayers(LayerCounter* counter) const {
     if (counter->at_end) break;
     if (chunk->name.chunk != counter->next) counter->next_block = 0;
     counter->next = chunk->name.chunk;
-    const uint32_t stride = counter->marking ? counter->marking->stride : 1;
-    if (counter->next.value() % stride == 0 &&
+    const uint64_t priority_min = counter->marking ? counter->marking->priority_min : 0;
+    const LayerCounter::Marking::Sampled sampled = SampledOf(*chunk);
+    if (sampled.priority >= priority_min &&
         std::ranges::binary_search(counter->chains, chunk->chain)) {
       MarkUncertain(core_.state.uncertain(), chunk->name, counter);
-      if (!CountChunk(index, *chunk, until_step, counting_, counter)) break;
+      const bool has_ended = CountChunk(index, *chunk, until_step, counting_, counter);
+      if (priority_min != 0 && !counter->marking->marks.empty() &&
+          counter->marking->marks.rbegin()->first / kStripsPerChunk == counter->next.value()) {
+        counter->marking->sample[counter->next] = sampled;
+      }
+      if (!has_ended) break;
     }
     counter->at_end = counter->next.value() == UINT32_MAX;
     if (counter->at_end) break;

@@ -83,13 +83,18 @@ Duration ChangedBlocks::GoOn(Search& search) {
     counter.next = ChunkIndex(order.first_chunk());
     std::ranges::sort(counter.chains);
     counter.marking = {LayerId(order.above_layer()), LayerId(order.up_to_layer()), order.holes(),
-                       ChunkIndex(order.end_chunk()), std::max(order.stride(), 1u)};
+                       ChunkIndex(order.end_chunk()), order.priority_min()};
   }
   disk->store().CountLayers(&counter);
   if (!counter.at_end) return counter.waits ? kMarksWaitForPages : Duration();
   if (counter.marking.has_value()) {
     search.answer.mutable_marks()->insert(counter.marking->marks.begin(),
                                           counter.marking->marks.end());
+    for (const auto& [chunk, one] : counter.marking->sample) {
+      MarksAnswer::Sampled& sampled = (*search.answer.mutable_sample())[chunk.value()];
+      sampled.set_blocks(one.blocks);
+      sampled.set_priority(one.priority);
+    }
   }
   search.left.erase(search.left.begin());
   return {};

@@ -166,6 +166,30 @@ TEST_F(MergesTest, ARebaseThatDoesNotFitIsRefused) {
   EXPECT_TRUE(scene_.Await([&] { return DepthOf("db") == 0; }));
 }
 
+TEST_F(MergesTest, TheDensePartOfAThinVolumeIsMeasured) {
+  scene_.Create("thin", "t", uint64_t{1} << 40);
+  images_["thin"];
+  scene_.Attach("thin");
+  for (uint64_t gib = 0; gib < 1024; gib += 2) {  // as a file system spreads its tables
+    ASSERT_EQ(scene_.Do(BlockOp::kWrite, gib << 30, kBlockBytes, 1, "thin"), absl::OkStatus());
+  }
+  for (uint64_t mib = 0; mib < 30; ++mib) {
+    ASSERT_EQ(scene_.Do(BlockOp::kWrite, 7 * kChunkBytes + (mib << 20), 1 << 20, 1, "thin"),
+              absl::OkStatus());
+  }
+  scene_.Detach("thin");
+  Freeze("thin");
+  Clone("thin", "db");
+  room_blocks_ = 31 * 256;
+  scene_.Run(2);
+  VolumeRebaseRequest rebase;
+  rebase.set_name("db");
+  EXPECT_TRUE(absl::IsResourceExhausted(scene_.Call(rebase).status()));
+  room_blocks_ = 33 * 256;
+  scene_.Run(2);
+  Do(rebase);
+}
+
 TEST_F(MergesTest, TheNearImageIsShortenedAlthoughTheFirstHasMoreGuests) {
   CreateFull("image0");
   Freeze("image0");

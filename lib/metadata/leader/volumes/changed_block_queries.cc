@@ -61,7 +61,11 @@ void ChangedBlockQueries::OnAnswer(const MarksAnswer& message) {
     if (!message.refusal().empty()) {
       question.failure.Update(BusyForNow(absl::StrCat(message.refusal(), "; try again")));
     }
-    for (const auto& [place, mask] : message.marks()) question.marks[place] |= mask;
+    for (const auto& [place, mask] : message.marks()) question.answer.marks[place] |= mask;
+    for (const auto& [chunk, sampled] : message.sample()) {
+      if (sampled.blocks() > question.answer.sample[chunk].blocks())
+        question.answer.sample[chunk] = sampled;
+    }
     context_.changed();
   }
 }
@@ -80,7 +84,7 @@ void ChangedBlockQueries::Finish() {
     if (!question.failure.ok()) {
       question.done(question.failure);
     } else if (question.waits_for.empty()) {
-      question.done(std::move(question.marks));
+      question.done(std::move(question.answer));
     } else {
       questions_.push_back(std::move(question));
     }

@@ -19,7 +19,11 @@ class ChangedBlockQueries {
  public:
   static constexpr uint64_t kBlocksPerBitmap = 64;
   using Bitmaps = std::map<uint64_t, uint64_t>;  // as in MarksAnswer
-  using Done = absl::AnyInvocable<void(absl::StatusOr<Bitmaps>)>;
+  struct Answer {
+    Bitmaps marks;
+    std::map<uint32_t, MarksAnswer::Sampled> sample;  // by chunk; of the order with most data there
+  };
+  using Done = absl::AnyInvocable<void(absl::StatusOr<Answer>)>;
 
   explicit ChangedBlockQueries(const Context& context) : context_(context) {}
 
@@ -33,7 +37,7 @@ class ChangedBlockQueries {
   struct Question {
     Instant deadline;
     std::map<uint64_t, uint32_t> waits_for;  // nodes, by the id of their order
-    Bitmaps marks;
+    Answer answer;
     absl::Status failure;
     Done done;
     Caller caller;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <functional>
 #include <utility>
 
 #include "lib/base/limits.h"
@@ -10,7 +11,7 @@
 namespace storpool::metadata {
 namespace {
 
-constexpr uint32_t kSampleChunksMin = 24;
+constexpr uint32_t kSampleChunksMin = 64;
 constexpr uint32_t kSampleChunksMax = 96;
 constexpr uint64_t kBits = ChangedBlockQueries::kBlocksPerBitmap;
 
@@ -66,77 +67,84 @@ void MergeGauge::End(absl::StatusOr<std::vector<Amounts>> result) {
 void MergeGauge::Begin() {
   layers_ = LayersToMerge(state_.records(), merge().lineage(), merge().merge());
   amounts_.clear();
-  stride_ = 1;
+  priority_min_ = 1;
   for (const MergedLayers& layers : layers_) {
-    // Odd, because file systems lay out their data in powers of two.
-    stride_ = std::max(stride_, CountChunks(state_, layers) / kSampleChunksMax | 1);
+    const uint64_t chunks = CountChunks(state_, layers);
+    if (chunks <= kSampleChunksMax) continue;
+    priority_min_ = std::max(priority_min_, chunks * kBlocksPerChunk / kSampleChunksMax);
   }
   FindChunks();
 }
 
-// A thin volume may have no data where a wide stride looks.
+// It begins as if the layers were full, and lowers the mark until enough chunks are above it.
 void MergeGauge::FindChunks() {
   std::vector<MarksOrder> orders;
   for (const MergedLayers& layers : layers_) {
-    orders.emplace_back(OrderFor(layers, 0, CountChunks(state_, layers))).set_stride(stride_);
+    orders.emplace_back(OrderFor(layers, 0, CountChunks(state_, layers)))
+        .set_priority_min(priority_min_);
   }
-  Ask(orders, [this](const Bitmaps& data) {
-    TakeSample(data);
-    if (sample_.size() < kSampleChunksMin && stride_ > 1) {
-      stride_ = stride_ / 4 | 1;
+  Ask(orders, [this](const Answer& found) {
+    if (found.sample.size() < kSampleChunksMin && priority_min_ > 1) {
+      priority_min_ = std::max<uint64_t>(priority_min_ / 8, 1);
       return FindChunks();
     }
+    TakeSample(found);
     const uint32_t oldest =
         std::max(queue_.front().oldest_layer, OldestLayer(state_.records(), merge().lineage()));
-    AskSample({merge().lineage(), 0, oldest}, /*holes=*/true, [this](Bitmaps own) {
-      hidden_ = std::move(own);
+    AskSample({merge().lineage(), 0, oldest}, /*holes=*/true, [this](Answer own) {
+      hidden_ = std::move(own.marks);
       CountNext();
     });
   });
 }
 
-void MergeGauge::TakeSample(const Bitmaps& data) {
-  std::vector<uint32_t> found;
-  for (const auto& [place, mask] : data) {
-    const auto chunk = static_cast<uint32_t>(place * kBits / kBlocksPerChunk);
-    if (found.empty() || found.back() != chunk) found.push_back(chunk);
+// Priority sampling: a chunk stands for the inverse of its chance to be above the mark.
+void MergeGauge::TakeSample(const Answer& found) {
+  std::vector<std::pair<uint64_t, uint32_t>> chunks;
+  chunks.reserve(found.sample.size());
+  for (const auto& [chunk, sampled] : found.sample) chunks.emplace_back(sampled.priority(), chunk);
+  std::ranges::sort(chunks, std::greater());
+  const uint64_t mark =
+      chunks.size() > kSampleChunksMax ? chunks[kSampleChunksMax].first : priority_min_;
+  chunks.resize(std::min<size_t>(chunks.size(), kSampleChunksMax));
+  sample_.clear();
+  for (const auto& [priority, chunk] : chunks) {
+    const uint32_t blocks = std::max(found.sample.at(chunk).blocks(), 1u);
+    sample_[chunk] = std::max(1.0, static_cast<double>(mark) / blocks);
   }
-  sample_.resize(std::min<size_t>(found.size(), kSampleChunksMax));
-  for (size_t i = 0; i < sample_.size(); ++i) sample_[i] = found[i * found.size() / sample_.size()];
-  scale_ = static_cast<double>(stride_ * found.size()) /
-           static_cast<double>(std::max<size_t>(sample_.size(), 1));
 }
 
 void MergeGauge::CountNext() {
   const MergedLayers layers = layers_[amounts_.size()];
-  AskSample(layers, /*holes=*/false, [this, layers](const Bitmaps& data) {
+  AskSample(layers, /*holes=*/false, [this, layers](const Answer& data) {
     double all = 0, read = 0;
-    for (const auto& [place, mask] : data) {
-      all += std::popcount(mask);
-      read += std::popcount(mask & ~hidden_[place] & BlocksBelow(place, layers.visible_bytes));
+    for (const auto& [place, mask] : data.marks) {
+      const auto chunk = sample_.find(static_cast<uint32_t>(place * kBits / kBlocksPerChunk));
+      const double scale = chunk == sample_.end() ? 0 : chunk->second;
+      all += scale * std::popcount(mask);
+      read +=
+          scale * std::popcount(mask & ~hidden_[place] & BlocksBelow(place, layers.visible_bytes));
     }
-    amounts_.push_back({static_cast<uint64_t>(read * scale_) * kBlockBytes,
-                        static_cast<uint64_t>((all - read) * scale_) * kBlockBytes});
+    amounts_.push_back({static_cast<uint64_t>(read) * kBlockBytes,
+                        static_cast<uint64_t>(all - read) * kBlockBytes});
     if (amounts_.size() == layers_.size()) return End(amounts_);
-    AskSample(layers, /*holes=*/true, [this](const Bitmaps& entries) {
-      for (const auto& [place, mask] : entries) hidden_[place] |= mask;
+    AskSample(layers, /*holes=*/true, [this](const Answer& entries) {
+      for (const auto& [place, mask] : entries.marks) hidden_[place] |= mask;
       CountNext();
     });
   });
 }
 
-void MergeGauge::AskSample(const MergedLayers& layers, bool holes,
-                           absl::AnyInvocable<void(Bitmaps)> then) {
+void MergeGauge::AskSample(const MergedLayers& layers, bool holes, Then then) {
   std::vector<MarksOrder> orders;
-  for (const uint32_t chunk : sample_) {
+  for (const auto& [chunk, scale] : sample_) {
     orders.emplace_back(OrderFor(layers, chunk, chunk + 1)).set_holes(holes);
   }
   Ask(orders, std::move(then));
 }
 
-void MergeGauge::Ask(const std::vector<MarksOrder>& orders,
-                     absl::AnyInvocable<void(Bitmaps)> then) {
-  auto answered = [this, then = std::move(then)](absl::StatusOr<Bitmaps> marks) mutable {
+void MergeGauge::Ask(const std::vector<MarksOrder>& orders, Then then) {
+  auto answered = [this, then = std::move(then)](absl::StatusOr<Answer> marks) mutable {
     if (layers_.empty() ||
         LayersToMerge(state_.records(), merge().lineage(), merge().merge()) != layers_) {
       marks = absl::AbortedError("the parents have changed");

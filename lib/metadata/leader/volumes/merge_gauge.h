@@ -1,11 +1,13 @@
 // Measures what a merge would copy and free (design 9.15), from the marks of a sample of chunks.
 //
 // Invariants: measurements run one at a time, in order. Their memory is bounded by the sample,
-// whatever the volume's size. It is exact if the merged layers have data in few chunks.
+// whatever the volume's size. It is exact if the merged layers have data in few chunks. Otherwise
+// chunks are drawn in proportion to their data, so that no dense part of a thin volume is missed.
 #pragma once
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <span>
 #include <utility>
 #include <vector>
@@ -38,7 +40,8 @@ class MergeGauge {
   void Measure(const BeginMerge& merge, Done done, uint32_t oldest_layer = 0);
 
  private:
-  using Bitmaps = ChangedBlockQueries::Bitmaps;
+  using Answer = ChangedBlockQueries::Answer;
+  using Then = absl::AnyInvocable<void(Answer)>;
 
   struct Request {
     BeginMerge merge;
@@ -50,19 +53,18 @@ class MergeGauge {
   void End(absl::StatusOr<std::vector<Amounts>> result);
   const BeginMerge& merge() const { return queue_.front().merge; }
   void FindChunks();
-  void TakeSample(const Bitmaps& data);
+  void TakeSample(const Answer& found);
   void CountNext();
-  void AskSample(const MergedLayers& layers, bool holes, absl::AnyInvocable<void(Bitmaps)> then);
-  void Ask(const std::vector<MarksOrder>& orders, absl::AnyInvocable<void(Bitmaps)> then);
+  void AskSample(const MergedLayers& layers, bool holes, Then then);
+  void Ask(const std::vector<MarksOrder>& orders, Then then);
 
   const State& state_;
   ChangedBlockQueries& queries_;
   std::deque<Request> queue_;  // The rest is about its first.
   std::vector<MergedLayers> layers_;
-  uint32_t stride_ = 1;
-  std::vector<uint32_t> sample_;  // chunks
-  double scale_ = 1;              // from the sample to the whole
-  Bitmaps hidden_;                // by the layers above those that are counted next
+  uint64_t priority_min_ = 1;
+  std::map<uint32_t, double> sample_;    // by chunk: for how many chunks it stands
+  ChangedBlockQueries::Bitmaps hidden_;  // by the layers above those that are counted next
   std::vector<Amounts> amounts_;
 };
 
