@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cstring>
 #include <optional>
+#include <ranges>
 #include <string>
 #include <vector>
 
@@ -117,13 +118,17 @@ class UploadTask final : public Task {
     SP_ASSIGN_OR_RETURN(Location::Change change,
                         slice.location.BeginUpload(info_.series(), slice.job));
     SP_ASSIGN_OR_RETURN(Manifest manifest, StartingPoint(slice, change.series));
+    // Only for a slice, so that nobody waits long to delete it.
+    std::unique_ptr<AttachedImage> parent;
     const UploadOptions options = {
         .snapshot = snapshot_->image(),
         .list_changes = slice.cluster.ChangesOf(SnapshotIdOf(info_.id())),
+        .open_parent = [&] { return OpenParent(slice, SnapshotIdOf(manifest.since()), parent); },
         .origin = origin_,
         .should_stop = [&] { return slice.IsOver(); }};
     SP_ASSIGN_OR_RETURN(const bool finished, UploadAndCommit(slice, change, options, manifest));
     if (!finished) return false;
+    parent.reset();
     snapshot_.reset();
     if (!slice.FinishItem()) return false;
     // The earlier members have kept their last whole group until now. An error only delays this.
@@ -184,6 +189,16 @@ class UploadTask final : public Task {
     return absl::OkStatus();
   }
 
+  static std::optional<ParentSnapshot> OpenParent(const Slice& slice, const std::string& id,
+                                                  std::unique_ptr<AttachedImage>& attached) {
+    const absl::StatusOr<VolumeInfoAnswer> found = slice.cluster.Find(ByGlobalId(id));
+    if (!found.ok()) return std::nullopt;
+    attached = AttachedImage::Open(slice.cluster, found->volume()).value_or(nullptr);
+    if (attached == nullptr) return std::nullopt;
+    return ParentSnapshot{attached->image(), slice.cluster.ChangesOf(id),
+                          found->volume().size_bytes()};
+  }
+
   // kInvalidArgument if the snapshot does not.
   absl::Status CheckDescendsFrom(const Slice& slice, const std::string& ancestor) const {
     const uint64_t last_block = (info_.size_bytes() - 1) / kBlockBytes * kBlockBytes;
@@ -228,21 +243,25 @@ class UploadTask final : public Task {
     SP_ASSIGN_OR_RETURN(std::optional<Manifest> earlier, EarlierAttempt(repository, series, info_));
     if (earlier.has_value()) return *std::move(earlier);
     SP_ASSIGN_OR_RETURN(const PackSurvey survey, PackSurvey::Take(repository, series));
-    int tried = 0;
-    for (auto it = series.index.backups().rbegin(); it != series.index.backups().rend(); ++it) {
-      if (it->unfinished() || it->order() > info_.order()) continue;
-      if (!slice.location.IsOfThisBranch(it->order())) break;
-      // After a failback the volume descends from the backup that was failed over to.
-      if (++tried > kParentsTried && !slice.location.IsOrigin(*it)) continue;
-      const absl::StatusOr<Manifest> parent = ReadIfAncestor(slice, *it);
-      if (parent.ok()) return BeginManifest(info_, *parent, survey);
-      const absl::Status& why = parent.status();
-      if (!IsDamage(why) && !absl::IsNotFound(why) && !absl::IsInvalidArgument(why)) return why;
+    // The changes since an ancestor are listed. Any other snapshot must be read and compared.
+    for (const bool needs_ancestor : {true, false}) {
+      int tried = 0;
+      for (const BackupInfo& one : series.index.backups() | std::views::reverse) {
+        if (one.unfinished() || one.order() > info_.order()) continue;
+        if (!slice.location.IsOfThisBranch(one.order())) break;
+        // After a failback the volume descends from the backup that was failed over to.
+        if (++tried > kParentsTried && !slice.location.IsOrigin(one)) continue;
+        const absl::StatusOr<Manifest> parent = ReadParent(slice, one, needs_ancestor);
+        if (parent.ok()) return BeginManifest(info_, *parent, survey);
+        const absl::Status& why = parent.status();
+        if (!IsDamage(why) && !absl::IsNotFound(why) && !absl::IsInvalidArgument(why)) return why;
+      }
     }
     return BeginManifest(info_);
   }
 
-  absl::StatusOr<Manifest> ReadIfAncestor(const Slice& slice, const BackupInfo& parent) const {
+  absl::StatusOr<Manifest> ReadParent(const Slice& slice, const BackupInfo& parent,
+                                      bool needs_ancestor) const {
     const std::string name = ByGlobalId(SnapshotIdOf(parent.id()));
     SP_ASSIGN_OR_RETURN(const VolumeInfoAnswer snapshot, slice.cluster.Find(name));
     // A span that a shrink drops from a list of changes would show the origin's data again.
@@ -251,7 +270,7 @@ class UploadTask final : public Task {
     if (snapshot.volume().created_seconds() != parent.created_seconds() || !has_same_origin) {
       return absl::NotFoundError("it is of another snapshot");
     }
-    SP_RETURN_IF_ERROR(CheckDescendsFrom(slice, name));
+    if (needs_ancestor) SP_RETURN_IF_ERROR(CheckDescendsFrom(slice, name));
     return slice.location.repository()->ReadManifest(parent.series(), parent.number());
   }
 

@@ -1,6 +1,7 @@
 #include "lib/backup/repository/upload.h"
 
 #include <algorithm>
+#include <cstring>
 #include <map>
 #include <optional>
 #include <utility>
@@ -25,6 +26,17 @@ uint64_t BytesIn(const std::vector<ByteRange>& ranges) {
   return bytes;
 }
 
+std::vector<ByteRange> UnionOf(std::vector<ByteRange> ranges, const std::vector<ByteRange>& more) {
+  ranges.insert(ranges.end(), more.begin(), more.end());
+  std::ranges::sort(ranges, {}, &ByteRange::begin);
+  std::vector<ByteRange> joined;
+  for (const ByteRange& range : ranges) {
+    if (joined.empty() || joined.back().end < range.begin) joined.push_back(range);
+    joined.back().end = std::max(joined.back().end, range.end);
+  }
+  return joined;
+}
+
 // The data from which on a further delta is not made, so that a restore reads at most twice the
 // data of a span.
 uint64_t DeltaLimitOf(const Span& span) {
@@ -47,6 +59,10 @@ class Uploader {
         offset_(manifest.next_offset_bytes()),
         all_data_(options.list_changes, options.origin),
         changes_(options.list_changes, "~" + SnapshotIdOf(manifest.since())),
+        own_data_(options.list_changes, ""),
+        parent_data_([this](const std::string& since,
+                            uint64_t at) { return parent_->list_changes(since, at); },
+                     ""),
         buffer_(std::min(options.pack_bytes, kReadBytesMax) / kBlockBytes * kBlockBytes, '\0') {
     for (const Span& span : manifest.spans()) spans_[span.index()] = span;
   }
@@ -75,15 +91,61 @@ class Uploader {
  private:
   bool ShouldStop() const { return options_.should_stop && options_.should_stop(); }
 
+  // A merge, move or revert may have separated the two snapshots.
+  absl::StatusOr<std::vector<ByteRange>> ChangesWithin(ByteRange window) {
+    if (!parent_) {
+      absl::StatusOr<std::vector<ByteRange>> listed = changes_.Within(window);
+      if (!absl::IsInvalidArgument(listed.status()) || !options_.open_parent) return listed;
+      parent_ = options_.open_parent();
+      if (!parent_) return listed;
+      parent_buffer_.resize(buffer_.size());
+    }
+    SP_ASSIGN_OR_RETURN(std::vector<ByteRange> own, own_data_.Within(window));
+    absl::StatusOr<std::vector<ByteRange>> former =
+        parent_data_.Within({window.begin, std::min(window.end, parent_->size_bytes)});
+    if (!former.ok()) return absl::NotFoundError("the parent's snapshot cannot be listed");
+    // Its last block may be partial.
+    for (ByteRange& range : *former) {
+      range.end = std::min(window.end, range.end + -range.end % kBlockBytes);
+    }
+    return UnionOf(std::move(own), *former);
+  }
+
+  // The runs of blocks in which `reads` may differ from the parent's snapshot.
+  std::vector<Transfer> ChangesIn(const std::vector<Transfer>& reads) {
+    if (!parent_) return reads;
+    const auto former_of = [&](const char* data) { return &parent_buffer_[data - buffer_.data()]; };
+    const uint64_t end =
+        std::min(parent_->size_bytes, info_.size_bytes()) / kBlockBytes * kBlockBytes;
+    std::vector<Transfer> former, differing;
+    for (const Transfer& read : reads) {
+      if (read.range.begin >= end) break;
+      former.push_back(
+          {read.op, {read.range.begin, std::min(read.range.end, end)}, former_of(read.data)});
+    }
+    if (!parent_->image(former).ok()) return reads;
+    for (const Transfer& read : reads) {
+      for (uint64_t at = read.range.begin; at < read.range.end; at += kBlockBytes) {
+        char* data = read.data + (at - read.range.begin);
+        if (at < end && std::memcmp(data, former_of(data), kBlockBytes) == 0) continue;
+        if (differing.empty() || differing.back().range.end != at) {
+          differing.push_back({read.op, {at, at}, data});
+        }
+        differing.back().range.end = std::min(at + kBlockBytes, read.range.end);
+      }
+    }
+    return differing;
+  }
+
   // The changes that a delta would hold; nothing if the span gets a new base.
   absl::StatusOr<std::optional<std::vector<ByteRange>>> DeltaOf(const Span& span, ByteRange left) {
     const bool is_begun = left.begin % kSpanBytes != 0;
     if (manifest_.since().empty() || span.stale() || (is_begun && !HasOldBase(span))) {
       return std::nullopt;
     }
-    absl::StatusOr<std::vector<ByteRange>> changes = changes_.Within(left);
+    absl::StatusOr<std::vector<ByteRange>> changes = ChangesWithin(left);
     if (absl::IsInvalidArgument(changes.status()) || absl::IsNotFound(changes.status())) {
-      manifest_.clear_since();  // The parent's snapshot was deleted, or the volume has moved.
+      manifest_.clear_since();  // The parent's snapshot was deleted.
       return std::nullopt;
     }
     if (!changes.ok()) return changes.status();
@@ -99,9 +161,9 @@ class Uploader {
     uint64_t found = 0, unread = BytesIn(ranges);
     for (size_t next = 0; found < bytes && found + unread >= bytes;) {
       SP_ASSIGN_OR_RETURN(const std::vector<Transfer> reads, ReadNext(ranges, next));
-      for (const Transfer& read : reads) {
+      for (const Transfer& read : reads) unread -= read.range.end - read.range.begin;
+      for (const Transfer& read : ChangesIn(reads)) {
         const uint64_t size = read.range.end - read.range.begin;
-        unread -= size;
         for (uint64_t at = 0; at < size; at += kBlockBytes) {
           if (!IsZeroBlock({read.data + at, kBlockBytes})) found += kBlockBytes;
         }
@@ -158,7 +220,7 @@ class Uploader {
   absl::StatusOr<uint64_t> CopyRanges(uint64_t span, std::vector<ByteRange>& ranges, uint64_t end) {
     for (size_t next = 0; next < ranges.size();) {
       SP_ASSIGN_OR_RETURN(const std::vector<Transfer> reads, ReadNext(ranges, next));
-      for (const Transfer& read : reads) AddBlocks(read);
+      for (const Transfer& read : run_.base() ? reads : ChangesIn(reads)) AddBlocks(read);
       if (pack_.data_bytes() >= options_.pack_bytes) SP_RETURN_IF_ERROR(WritePack(span));
       if (next < ranges.size() && ShouldStop()) return ranges[next].begin;
     }
@@ -197,9 +259,10 @@ class Uploader {
   Manifest& manifest_;
   BackupInfo& info_;
   uint64_t offset_;
-  ChangeCursor all_data_, changes_;
+  ChangeCursor all_data_, changes_, own_data_, parent_data_;
+  std::optional<ParentSnapshot> parent_;  // while the changes are found by comparison
   std::map<uint64_t, Span> spans_;
-  std::string buffer_;
+  std::string buffer_, parent_buffer_;
   PackBuilder pack_;
   PackRun run_;  // of the current span
   std::vector<std::string> written_;

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "lib/backup/repository/audit.h"
@@ -18,9 +19,19 @@ Manifest BeginManifest(const BackupInfo& info);
 // An unfinished manifest that builds on those spans of `parent` that are undamaged.
 Manifest BeginManifest(const BackupInfo& info, const Manifest& parent, const PackSurvey& survey);
 
+// The snapshot of the parent backup.
+struct ParentSnapshot {
+  Image image;
+  ListChanges list_changes;
+  uint64_t size_bytes = 0;
+};
+
 struct UploadOptions {
   Image snapshot;
   ListChanges list_changes;
+  // Asked once, if the snapshot does not descend from the parent's: the two are then compared by
+  // reading both. Without one, all data is uploaded.
+  std::function<std::optional<ParentSnapshot>()> open_parent = nullptr;
   // Bases hold only the changes since this snapshot; empty: all data.
   std::string origin = "";
   uint64_t number = 0;  // of this attempt
