@@ -7,6 +7,7 @@
 #include "bindings/c/arguments.h"
 #include "bindings/c/findings.h"
 #include "bindings/c/storpool_health.h"
+#include "lib/api/whole_cluster.h"
 #include "lib/base/reasons.h"
 
 namespace storpool::capi {
@@ -86,6 +87,13 @@ bool AddLostPart(const sp_part& part, WhatIfRequest& request) {
   return true;
 }
 
+int CheckSeesCluster(sp_cluster* cluster) {
+  AccessStatusAnswer access;
+  if (Command(cluster, AccessStatusRequest(), access) != SP_OK) return SP_OK;  // an older release
+  const absl::Status sees = api::CheckSeesCluster(access);
+  return sees.ok() ? SP_OK : cluster->Failed(sees);
+}
+
 }  // namespace
 
 int FindDisk(sp_cluster* cluster, uint32_t id, DiskInfo& found) {
@@ -160,6 +168,7 @@ int sp_space_stat(sp_cluster* cluster, const char* template_name, sp_space* spac
   if (Text(template_name).empty()) {
     StatusAnswer status;
     if (const int error = Command(cluster, StatusRequest(), status)) return error;
+    if (const int error = status.has_capacity() ? SP_OK : CheckSeesCluster(cluster)) return error;
     const Capacity& all = status.capacity();
     *space = {all.usable_bytes(), all.stored_bytes(), all.free_bytes(), all.provisioned_bytes()};
     return SP_OK;
@@ -176,10 +185,12 @@ int sp_space_stat(sp_cluster* cluster, const char* template_name, sp_space* spac
 
 int sp_load_stat(sp_cluster* cluster, const char* volume, sp_load* load) {
   if (load == nullptr) return Missing("load");
+  TrafficListRequest request;
+  request.set_volume(Text(volume));
   TrafficListAnswer traffic;
-  if (const int error = Command(cluster, TrafficListRequest(), traffic)) return error;
+  if (const int error = Command(cluster, request, traffic)) return error;
   *load = LoadOf(traffic.samples().empty() ? Rates() : traffic.samples().rbegin()->rates());
-  if (Text(volume).empty()) return SP_OK;
+  if (Text(volume).empty()) return traffic.samples().empty() ? CheckSeesCluster(cluster) : SP_OK;
   VolumeInfoAnswer info;
   if (const int error = Stat(cluster, volume, info)) return error;
   const auto found = std::ranges::find(traffic.volumes(), info.volume().name(),

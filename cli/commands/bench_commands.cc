@@ -237,7 +237,7 @@ absl::StatusOr<Output> RunBench(Session& session, const Arguments& arguments) {
 
   const InterruptGuard guard;
   VolumeCreateRequest create;
-  create.set_name(absl::StrFormat("bench-%08x", session.world.entropy.Next() >> 32));
+  create.set_name(absl::StrFormat("bench-%016x", session.world.entropy.Next()));
   create.set_size_bytes(plan->layout.OffsetOf(plan->layout.data_bytes));
   create.set_template_name(arguments.Text("template"));
   create.set_replication(arguments.Id("replication"));

@@ -6,6 +6,7 @@
 
 #include "absl/strings/cord.h"
 #include "cli/commands/backup_commands.h"
+#include "lib/api/whole_cluster.h"
 #include "lib/json/changes.h"
 
 namespace storpool::cli {
@@ -72,6 +73,18 @@ absl::Status Declined() {
 
 bool IsDeclined(const absl::Status& status) {
   return status.GetPayload(kDeclinedPayload).has_value();
+}
+
+absl::Status CheckSeesCluster(Session& session) {
+  return api::CheckSeesCluster(
+      session.admin.Call(AccessStatusRequest()).value_or(AccessStatusAnswer()));
+}
+
+absl::StatusOr<DiskListAnswer> DisksInDetail(Session& session) {
+  absl::StatusOr<DiskListAnswer> answer = session.admin.Call(DiskListRequest());
+  if (!answer.ok() || std::ranges::any_of(answer->disks(), &DiskInfo::has_device)) return answer;
+  if (absl::Status sees = CheckSeesCluster(session); !sees.ok()) return sees;
+  return answer;
 }
 
 absl::Status UsageError(const std::string& text) {

@@ -102,14 +102,10 @@ std::string NotesOn(const DiskInfo& info) {
           : absl::StrCat("scrub of ", disk, ": ", ResultOf(info.scrub()), "\n"));
 }
 
-absl::StatusOr<DiskListAnswer> AllDisks(Session& session) {
-  return session.admin.Call(DiskListRequest());
-}
-
 // The disks as a table; `row` makes the cells of one.
-absl::StatusOr<Output> ListAs(Session& session, std::vector<Table::Column> columns,
+absl::StatusOr<Output> ListAs(const absl::StatusOr<DiskListAnswer>& disks,
+                              std::vector<Table::Column> columns,
                               const std::function<std::vector<Cell>(const DiskInfo&)>& row) {
-  const absl::StatusOr<DiskListAnswer> disks = AllDisks(session);
   if (!disks.ok()) return disks.status();
   Table table(std::move(columns));
   json::Json data = json::Json::object();
@@ -138,7 +134,7 @@ std::string JournalText(const DiskInfo& info) {
 }
 
 absl::StatusOr<Output> ListDisks(Session& session, const Arguments&) {
-  return ListAs(session,
+  return ListAs(session.admin.Call(DiskListRequest()),
                 {{"disk", Align::kRight},
                  {"server", Align::kRight},
                  {"size", Align::kRight},
@@ -152,22 +148,23 @@ absl::StatusOr<Output> ListDisks(Session& session, const Arguments&) {
                  {"journal", Align::kRight}},
                 [](const DiskInfo& info) -> std::vector<Cell> {
                   const Disk& disk = info.disk();
-                  return {absl::StrCat(disk.id()),
-                          absl::StrCat(disk.node()),
-                          SizeCell(disk.size_bytes()),
-                          SizeCell(info.stored_bytes()),
-                          SizeCell(info.free_bytes()),
-                          UsedCell(info),
-                          absl::StrCat(info.chains()),
-                          StateOf(info),
-                          ReasonOf(info),
-                          info.host(),
-                          JournalCell(info)};
+                  return {
+                      absl::StrCat(disk.id()),
+                      absl::StrCat(disk.node()),
+                      SizeCell(disk.size_bytes()),
+                      SizeCell(info.stored_bytes()),
+                      SizeCell(info.free_bytes()),
+                      UsedCell(info),
+                      info.has_device() || info.chains() != 0 ? absl::StrCat(info.chains()) : "-",
+                      StateOf(info),
+                      ReasonOf(info),
+                      info.host(),
+                      JournalCell(info)};
                 });
 }
 
 absl::StatusOr<Output> ListInfo(Session& session, const Arguments&) {
-  return ListAs(session,
+  return ListAs(DisksInDetail(session),
                 {{"disk", Align::kRight},
                  {"server", Align::kRight},
                  {"class"},
@@ -188,7 +185,7 @@ absl::StatusOr<Output> ListInfo(Session& session, const Arguments&) {
 }
 
 absl::StatusOr<Output> ListPerformance(Session& session, const Arguments&) {
-  return ListAs(session,
+  return ListAs(DisksInDetail(session),
                 {{"disk", Align::kRight},
                  {"server", Align::kRight},
                  {.title = "class", .spare = 4},
@@ -221,7 +218,7 @@ absl::StatusOr<Output> ListPerformance(Session& session, const Arguments&) {
 }
 
 absl::StatusOr<Output> ShowDisk(Session& session, const Arguments& arguments) {
-  const absl::StatusOr<DiskListAnswer> disks = AllDisks(session);
+  const absl::StatusOr<DiskListAnswer> disks = DisksInDetail(session);
   if (!disks.ok()) return disks.status();
   const auto& all = disks->disks();
   const auto it = std::ranges::find_if(

@@ -25,13 +25,7 @@ constexpr int64_t kAlarmSeconds = 86400;
 absl::StatusOr<StatusAnswer> StatusWithFindings(Session& session) {
   absl::StatusOr<StatusAnswer> status = session.admin.Call(StatusRequest());
   if (!status.ok() || status->has_capacity()) return status;
-  const AccessStatusAnswer access =
-      session.admin.Call(AccessStatusRequest()).value_or(AccessStatusAnswer());
-  if (!access.project().empty()) {
-    return absl::PermissionDeniedError(absl::StrCat(
-        "this concerns the whole cluster, and the token belongs to project ", access.project(),
-        "; see 'volume status' and 'project ", access.project(), " info'"));
-  }
+  if (absl::Status sees = CheckSeesCluster(session); !sees.ok()) return sees;
   return absl::UnimplementedError(
       "metadata runs an older release that cannot report this: update storpool_metadata");
 }

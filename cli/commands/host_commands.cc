@@ -91,6 +91,7 @@ absl::StatusOr<Output> SetSite(Session& session, const Arguments& arguments) {
 
 absl::StatusOr<Output> ListSites(Session& session, const Arguments&) {
   SP_ASSIGN_OR_RETURN(const StatusAnswer status, session.admin.Call(StatusRequest()));
+  if (!status.has_capacity()) SP_RETURN_IF_ERROR(CheckSeesCluster(session));
   Table table({{"site"},
                {"status"},
                {.title = "hosts", .may_break = true},

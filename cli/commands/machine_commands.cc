@@ -42,7 +42,7 @@ std::string FolderOfDrive(const std::string& name) {
 }
 
 absl::Status AddDisksHere(Session& session, Surroundings& around) {
-  const absl::StatusOr<DiskListAnswer> disks = session.admin.Call(DiskListRequest());
+  const absl::StatusOr<DiskListAnswer> disks = DisksInDetail(session);
   if (!disks.ok()) return disks.status();
   around.memory_needed_bytes = kDaemonsBytes;
   for (const DiskInfo& info : disks->disks()) {

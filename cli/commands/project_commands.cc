@@ -64,13 +64,16 @@ absl::StatusOr<Output> ShowProject(Session& session, const Arguments& arguments)
        {"prefix", project.prefix()},
        {"volumes", SizeCell(info.used().volume_bytes())},
        {"deleted volumes", SizeCell(info.deleted().volume_bytes())},
+       {"being restored", SizeCell(info.of_backups().volume_bytes())},
        {"quota", QuotaCell(project.quota().volume_bytes())},
        {"snapshots", SizeCell(info.used().snapshot_bytes())},
        {"deleted snapshots", SizeCell(info.deleted().snapshot_bytes())},
+       {"scheduled snapshots", SizeCell(info.of_backups().snapshot_bytes())},
        {"snapshotQuota", QuotaCell(project.quota().snapshot_bytes())},
        {"objects", absl::StrCat(info.used().objects())},
        {"objectQuota", CountOrNone(project.quota().objects())},
        {"metadata", SizeCell(info.metadata().used_bytes())},
+       {"scheduled metadata", SizeCell(info.metadata().scheduled_bytes())},
        {"metadataBudget", QuotaCell(info.metadata().budget_bytes())},
        {"maxIops", CountOrNone(project.max_iops())},
        {"maxBw", MaxBandwidthCell(project)},
@@ -187,6 +190,19 @@ std::vector<Parameter> ProjectParameters() {
            .repeated = true}};
 }
 
+decltype(Command::terms) TermsOfProject() {
+  return {{"deleted volumes", "The part of volumes that is in the trash, or being erased."},
+          {"deleted snapshots", "The part of snapshots that is deleted, but not yet gone."},
+          {"being restored", "The part of volumes that restores from backups work on."},
+          {"scheduled snapshots",
+           "The part of snapshots that backup schedules took, or that restores work on. Only "
+           "an admin can delete them."},
+          {"scheduled metadata",
+           "The part of metadata that the scheduled snapshots of its volumes take."},
+          {"metadata", "What its volumes, snapshots, tags and attachments take in metadata."},
+          {"shared metadata", "The metadata of all projects together."}};
+}
+
 std::vector<Parameter> AssignedValues() {
   return {{.word = "KIND",
            .value = "KIND",
@@ -207,11 +223,7 @@ std::vector<Command> ProjectCommands() {
        .run = ListProjects},
       {.pattern = "project NAME info",
        .summary = "Show one project with its limits, hosts and tokens",
-       .terms = {{"deleted volumes", "The part of volumes that is in the trash, or being erased."},
-                 {"deleted snapshots", "The part of snapshots that is deleted, but not yet gone."},
-                 {"metadata",
-                  "What its volumes, snapshots, tags and attachments take in metadata."},
-                 {"shared metadata", "The metadata of all projects together."}},
+       .terms = TermsOfProject(),
        .run = ShowProject},
       {.pattern = "project NAME create",
        .summary = "Create a project: a tenant whose tokens see only its own objects",
@@ -249,6 +261,7 @@ std::vector<Command> ProjectCommands() {
        .run = AssignToProject<true>},
       {.pattern = "project NAME delete NAME",
        .summary = "Delete a project that has nothing left; repeat its name to confirm",
+       .details = "Otherwise it lists what is left, each with the command that removes it.",
        .run = DeleteProject},
       {.pattern = "mgmtConfig sharedMetadataBudget SIZE",
        .summary = "Set the metadata budget of all projects together",

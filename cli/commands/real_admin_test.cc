@@ -1,85 +1,25 @@
 // Commands against the real admin commands over metadata in memory: what these say of names and
 // kinds, in their own words.
-#include <grpcpp/create_channel.h>
-#include <grpcpp/security/server_credentials.h>
-#include <grpcpp/server_builder.h>
 #include <gtest/gtest.h>
 
-#include <atomic>
-#include <memory>
 #include <sstream>
 #include <string>
-#include <thread>
-#include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
-#include "cli/commands/run.h"
-#include "lib/api/admin.h"
-#include "lib/env/posix/posix_reactor.h"
-#include "lib/metadata/leader/testing/fake_cluster.h"
-#include "lib/rpc/admin_service.h"
-#include "lib/rpc/testing/open_access.h"
+#include "cli/testing/real_program.h"
 
 namespace storpool::cli {
 namespace {
 
-class NoEntropy : public env::Entropy {
- public:
-  void Fill(std::span<uint8_t>) override {}
-};
-
-// The test's thread is metadata's reactor; the program runs on another.
 class RealAdmin : public testing::Test {
  protected:
   RealAdmin()
-      : admin_((cluster_.Standard(), cluster_.leader()), reactor_.clock(),
-               api::Admin::Self{"here", "0"}),
-        service_(reactor_, admin_, rpc::TestAuthenticator()) {
-    grpc::ServerBuilder builder;
-    builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port_);
-    builder.RegisterService(&service_);
-    server_ = builder.BuildAndStart();
+      : admin_((cluster_.Standard(), cluster_.leader()), cluster_.reactor.clock(),
+               api::Admin::Self{"here", "0"}) {
     cluster_.Run(Duration::Seconds(5));
   }
-  ~RealAdmin() override { server_->Shutdown(); }
 
-  int Run(const std::string& words) {
-    out_.str("");
-    err_.str("");
-    std::istringstream in;
-    World world{.in = in,
-                .out = out_,
-                .err = err_,
-                .settings = {},
-                .entropy = entropy_,
-                .connect =
-                    [this](const std::string&, Duration, const rpc::Key&) {
-                      grpc::ChannelArguments arguments;
-                      arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-                      return grpc::CreateCustomChannel(absl::StrCat("127.0.0.1:", port_),
-                                                       grpc::InsecureChannelCredentials(),
-                                                       arguments);
-                    },
-                .now_seconds = [] { return int64_t{0}; },
-                .sleep = [](int64_t) {},
-                .open_editor = nullptr,
-                .run_apart = nullptr};
-    const std::vector<std::string> arguments = absl::StrSplit(words, ' ');
-    int code = -1;
-    std::atomic<bool> ended = false;
-    std::thread program([&] {
-      code = cli::Run(arguments, world);
-      ended = true;
-      reactor_.Post([] {});
-    });
-    while (!ended) {  // every call of the program has a deadline
-      reactor_.RunUntil([&] { return ended.load(); }, Duration::Millis(20));
-      cluster_.Run(Duration::Millis(50));
-    }
-    program.join();
-    return code;
-  }
+  int Run(const std::string& words) { return program_.Run(words); }
 
   void ExpectNotThere(const std::string& words, const std::string& why) {
     EXPECT_EQ(Run(words), kDoesNotExist) << words;
@@ -87,14 +27,10 @@ class RealAdmin : public testing::Test {
         << words << ": " << err_.str();
   }
 
-  env::PosixReactor reactor_;
   metadata::FakeCluster cluster_;
   api::Admin admin_;
-  rpc::AdminService service_;
-  std::unique_ptr<grpc::Server> server_;
-  int port_ = 0;
-  NoEntropy entropy_;
-  std::ostringstream out_, err_;
+  RealProgram program_{cluster_, admin_};
+  std::ostringstream &out_ = program_.out, &err_ = program_.err;
 };
 
 TEST_F(RealAdmin, WhatIsNotThereIsCalledWhatWasAskedFor) {

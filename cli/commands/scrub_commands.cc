@@ -68,13 +68,13 @@ Output ScrubsAsTable(const DiskListAnswer& disks) {
 }
 
 absl::StatusOr<Output> ListScrubs(Session& session, const Arguments&) {
-  const absl::StatusOr<DiskListAnswer> disks = session.admin.Call(DiskListRequest());
+  const absl::StatusOr<DiskListAnswer> disks = DisksInDetail(session);
   if (!disks.ok()) return disks.status();
   return ScrubsAsTable(*disks);
 }
 
 absl::StatusOr<Output> ShowScrub(Session& session, uint32_t id) {
-  const absl::StatusOr<DiskListAnswer> disks = session.admin.Call(DiskListRequest());
+  const absl::StatusOr<DiskListAnswer> disks = DisksInDetail(session);
   if (!disks.ok()) return disks.status();
   const auto it = std::ranges::find_if(disks->disks(),
                                        [id](const DiskInfo& one) { return one.disk().id() == id; });

@@ -65,6 +65,12 @@ bool Confirmed(Session& session, const std::string& question);
 absl::Status Declined();
 bool IsDeclined(const absl::Status& status);
 
+// For a command that has found an answer empty. A project's token gets such answers to questions
+// about the whole cluster, and they must not pass for "nothing".
+absl::Status CheckSeesCluster(Session& session);
+// With all that only callers without a project learn of them.
+absl::StatusOr<DiskListAnswer> DisksInDetail(Session& session);
+
 // Wrong use of the program, found after the words were understood: exit code 1.
 absl::Status UsageError(const std::string& text);
 bool IsUsageError(const absl::Status& status);

@@ -47,7 +47,7 @@ absl::StatusOr<Loads> LoadsOfVolumes(Session& session) {
 }
 
 absl::StatusOr<Loads> LoadsOfDisks(Session& session) {
-  const absl::StatusOr<DiskListAnswer> answer = session.admin.Call(DiskListRequest());
+  const absl::StatusOr<DiskListAnswer> answer = DisksInDetail(session);
   if (!answer.ok()) return answer.status();
   Loads loads = {{}, answer->generation()};
   for (const DiskInfo& info : answer->disks()) {

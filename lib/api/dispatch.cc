@@ -7,6 +7,7 @@
 #include "lib/api/admin.h"
 #include "lib/api/reconnects.h"
 #include "lib/api/roles.h"
+#include "lib/api/schedule_quota.h"
 #include "lib/api/unanswered.h"
 #include "lib/api/withdrawals.h"
 #include "lib/base/check.h"
@@ -55,16 +56,17 @@ std::string RequestIdField(const Message& request) {
 }
 
 // A change that is resent may have deleted or renamed what it names.
-absl::Status CheckScopeOf(const metadata::Records& records, const Message& request,
+absl::Status CheckScopeOf(const metadata::State& state, const Message& request,
                           const metadata::Caller& caller) {
   if (caller.project().empty()) return absl::OkStatus();
   metadata::Command named;
   NameRequest(RequestIdField(request), request, caller, named);
   if (named.has_request() && MethodOf(request).resend == AdminMethod::Resend::kWithId) {
-    const auto done = metadata::FindDone(records, named.request());
+    const auto done = metadata::FindDone(state, named.request());
     if (done.ok() && *done != nullptr) return absl::OkStatus();
   }
-  return metadata::CheckScope(records, caller.project(), request);
+  SP_RETURN_IF_ERROR(metadata::CheckScope(state, caller.project(), request));
+  return CheckRoomForSchedules(state, caller.project(), request);
 }
 
 // The state of another side may have tokens that this one has deleted, so none chooses a side.

@@ -32,6 +32,7 @@ JoinTokenRedeemRequest SignJoinClaim(std::string_view secret_key, int64_t expire
   std::string text = absl::StrCat(expires_seconds);
   if (restriction != nullptr) {
     *claim.mutable_restriction() = *restriction;
+    if (restriction->project_id() != 0) absl::StrAppend(&text, " of ", restriction->project_id());
     absl::StrAppend(&text, " restricted ", restriction->issued_version(), " ",
                     restriction->project().size(), " ", restriction->project(),
                     restriction->host());

@@ -25,8 +25,10 @@ ProjectInfo InfoOfProject(const metadata::Records& r, const Project& project) {
   const metadata::Records::ProjectUse use = r.UseOf(project.name());
   *info.mutable_used() = use.all;
   *info.mutable_deleted() = use.deleted;
-  info.mutable_metadata()->set_used_bytes(
-      static_cast<uint64_t>(metadata::MetadataUseOf(r, project.name()).all));
+  *info.mutable_of_backups() = use.of_backups;
+  const metadata::Records::MetadataUse::Bytes bytes = metadata::MetadataUseOf(r, project.name());
+  info.mutable_metadata()->set_used_bytes(static_cast<uint64_t>(bytes.all));
+  info.mutable_metadata()->set_scheduled_bytes(static_cast<uint64_t>(bytes.of_schedules));
   info.mutable_metadata()->set_budget_bytes(metadata::MetadataBudgetOf(r, project));
   for (const auto& [key, host] : r.hosts.all()) {
     if (host.project() == project.name()) info.add_hosts(host.name());

@@ -108,6 +108,7 @@ absl::StatusOr<JoinTokenRedeemRequest::Restriction> Admin::RestrictionOf(
   }
   JoinTokenRedeemRequest::Restriction restriction;
   restriction.set_project(project);
+  if (!project.empty()) restriction.set_project_id(metadata::FindProject(state(), project)->id());
   restriction.set_host(request.host());
   restriction.set_issued_version(state().version());
   if (request.host().empty()) return restriction;

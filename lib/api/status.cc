@@ -107,6 +107,7 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
   all.Append(health::OfHostRemovals(hosts));
   if (self_.listener_warnings) all.Append(OfListeners(state(), self_.listener_warnings()));
   all.Append(health::OfGuestCertificates(leader_));
+  all.Append(health::OfProjects(leader_));
   all.Append(health::OfSecurity(view, answer));
   all.Append(health::OfDiskKeys(leader_));
   all.Append(health::OfBackups(leader_, clock_.WallSeconds()));

@@ -29,6 +29,8 @@ class KeyValueBatch {
   const std::vector<Change>& changes() const { return changes_; }
   bool empty() const { return changes_.empty(); }
   void Clear() { changes_.clear(); }
+  // Keeps the first `count` changes.
+  void Truncate(size_t count) { changes_.resize(count); }
 
  private:
   std::vector<Change> changes_;

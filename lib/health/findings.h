@@ -139,6 +139,9 @@ Findings OfTables(const metadata::Leader& leader);
 // findings_of_guests.cc
 Findings OfGuestCertificates(const metadata::Leader& leader);
 
+// findings_of_projects.cc
+Findings OfProjects(const metadata::Leader& leader);
+
 // findings_of_recovery.cc
 Findings OfKeptCopies(const metadata::Leader& leader);
 Findings OfLostRanges(const metadata::Leader& leader);

@@ -9,6 +9,7 @@
 #include "lib/health/hosts.h"
 #include "lib/health/volume_health.h"
 #include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/access/quotas.h"
 #include "lib/metadata/state/chains/maintenance.h"
 #include "lib/metadata/state/chains/recovery.h"
 #include "lib/metadata/state/volumes/lines.h"
@@ -132,6 +133,10 @@ void AddQuotaWarnings(const metadata::State& state, const Project& project, Stat
   warn(used.volume_bytes(), quota.volume_bytes(), "quota", "no volume can be created or grown");
   warn(used.snapshot_bytes(), quota.snapshot_bytes(), "snapshotQuota", "no snapshot can be taken");
   warn(used.objects(), quota.objects(), "objectQuota", "no volume or snapshot can be created");
+  if (!metadata::HasExcessOfBackups(state, project)) return;
+  answer.add_warnings(
+      "backup schedules or restores have taken the project above a quota: nothing can be created "
+      "or grown until you delete something, or an admin deletes theirs or raises the quota");
 }
 
 }  // namespace

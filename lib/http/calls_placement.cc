@@ -1,4 +1,5 @@
 // Calls about placement groups, fault sets and templates.
+#include "lib/api/whole_cluster.h"
 #include "lib/http/calls.h"
 #include "lib/json/placement.h"
 #include "lib/json/placement_requests.h"
@@ -65,7 +66,16 @@ absl::StatusOr<Run> TemplateDelete(const Input& input) {
 }
 
 absl::StatusOr<Run> FaultSets(const Input&) {
-  return Ask<ServiceListAnswer>(ServiceListRequest(), json::FaultSets);
+  return [](api::Commands& commands, Finish finish) {
+    metadata::Caller caller = finish.caller();
+    auto list = [&commands, finish = std::move(finish)](
+                    const absl::StatusOr<AccessStatusAnswer>& access) mutable {
+      const absl::Status sees = access.ok() ? api::CheckSeesCluster(*access) : access.status();
+      if (!sees.ok()) return finish(sees);
+      Ask<ServiceListAnswer>(ServiceListRequest(), json::FaultSets)(commands, std::move(finish));
+    };
+    commands.Call(AccessStatusRequest(), {std::move(list), std::move(caller)});
+  };
 }
 
 }  // namespace

@@ -4,8 +4,10 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "lib/health/findings.h"
 #include "lib/metadata/state/access/metadata_use.h"
 #include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/access/quotas.h"
 #include "lib/sim/admin_commands.h"
 
 namespace storpool::sim {
@@ -63,6 +65,25 @@ absl::Status CheckProjects(Cluster& cluster) {
   SP_RETURN_IF_ERROR(CheckMetadataUse(state.records()));
   ++cluster.site().work[Feature::kProjects];
   return absl::OkStatus();
+}
+
+absl::Status CheckProjectRules(Cluster& cluster) {
+  SP_RETURN_IF_ERROR(AwaitThat(cluster, "metadata has a leader", [] { return true; }));
+  const metadata::State& state = cluster.metadata().leader().state();
+  const health::Findings findings = health::OfProjects(cluster.metadata().leader());
+  if (!findings.all().empty()) return absl::InternalError(findings.all().front().text());
+  const uint64_t objects = state.records().UseOf("v").all.objects();
+  if (objects == 0 || !state.FindVolume("v", /*snapshot=*/false).ok()) return absl::OkStatus();
+  ProjectUpdateRequest quota;
+  quota.set_name("v");
+  quota.mutable_settings()->set_objects(1);
+  SP_RETURN_IF_ERROR(RunCommand(cluster, quota));
+  VolumeCreateRequest clone;
+  clone.set_name("v-above-quota");
+  clone.set_base_on("v");
+  if (RunCommand(cluster, clone).ok()) return absl::InternalError("a quota was exceeded");
+  quota.mutable_settings()->set_objects(0);
+  return RunCommand(cluster, quota);
 }
 
 }  // namespace storpool::sim

@@ -183,6 +183,7 @@ absl::Status OneRun::AtRest() {
   SP_RETURN_IF_ERROR(ReadSnapshots());
   SP_RETURN_IF_ERROR(ReadAfterMerges());
   if (Has(kTrash)) SP_RETURN_IF_ERROR(SetTrashRetention(0));
+  if (Has(kProjects)) SP_RETURN_IF_ERROR(CheckProjectRules(cluster_));
   if (Has(kAged)) {
     SP_RETURN_IF_ERROR(Verdicts());
     SP_RETURN_IF_ERROR(Named("I8, admin commands", CheckAdminCommands(cluster_)));

@@ -82,6 +82,7 @@ StoreComparison ComparisonAfterRestore() {
       {"attachment/", {"attachment.generation", "attachment.floors"}, "likewise"},
       {"fill/", {"generation", "client"}, "likewise"},
       {"merge/", {"generation", "client"}, "likewise"},
+      {"line/", {"filled"}, "only a fill that runs again lets reads skip the parents again"},
       {"operation/", {}, "a change that has not been answered yet is given up"},
       {"cluster", {"expiry_held"}, "nothing expires until the operator confirms"},
       {"volume/", {"trash.held"}, "nothing is purged until the operator confirms"},

@@ -83,7 +83,10 @@ class ProjectTest(TenantTest):
         handle.connect_uri(f"nbd://{worker.ip}:{self.port + 3}/acme-v")
         handle.pwrite(b"a" * BLOCK, 40 << 20)
         self.assertEqual(handle.pread(BLOCK, 40 << 20), b"a" * BLOCK)
-        self.assertIn("belongs to project acme", self.refusal("explain", **tenant))
+        for words in ("explain", "top disks", "site list", "disk list info", "disk list scrub",
+                      "disk list performance", "disk 101 info"):
+            self.assertIn("belongs to project acme", self.refusal(words, **tenant))
+        self.assertIn("101", self.ctl("disk list", **tenant))
         self.assertIn("project acme of cluster", self.ctl("status", **tenant))
 
         self.assertEqual(self.data("project acme info")["used"]["volumeBytes"], 64 << 20)

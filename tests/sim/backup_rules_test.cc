@@ -191,8 +191,42 @@ TEST_F(BackupRulesTest, ARestoredVolumeCanKeepItsTagsAndLimits) {
   EXPECT_THAT(Ids(site_, "same"), SizeIs(1));
 }
 
-TEST_F(BackupRulesTest, ARestoreThatExceedsAQuotaFailsBeforeItDownloads) {
+TEST_F(BackupRulesTest, ABackupStaysIncrementalWhenItsVolumeLeavesTheLastSnapshot) {
   Do<ClusterLevelRaiseRequest>(site_, "");
+  const auto expect_incremental = [&](uint64_t blocks) {
+    const std::string id = BackUp(site_);
+    const BackupInfo info = *site_.Call(BackupListRequest()).backups().rbegin();
+    EXPECT_LT(info.uploaded_bytes(), (blocks + 1) * kBlockBytes) << id;
+    Run(site_, "kind: RESTORE backup: '" + id + "' target { name: 'copy' }");
+    EXPECT_TRUE(Read(site_, "copy") == Read(site_, "a"));
+    Do<VolumeDeleteRequest>(site_, "name: 'copy'");
+  };
+  const auto rebase = [&] {
+    Do<VolumeRebaseRequest>(site_, "name: 'a'");
+    Pass(site_);
+  };
+  Write(site_, "a", 0, kBytes);
+  Do<SnapshotCreateRequest>(site_, "volumes { volume: 'a' name: 'monday' }");
+  Write(site_, "a", 8 * kBlockBytes);
+  BackUp(site_);
+  Do<VolumeRevertRequest>(site_, "name: 'a' to_snapshot: 'monday'");
+  Write(site_, "a");
+  Perform(site_, "a", {backup::Transfer::Op::kZero, {4 * kBlockBytes, 6 * kBlockBytes}});
+  rebase();
+  expect_incremental(2);
+  Do<VolumeUpdateRequest>(site_, "name: 'a' template_name: 'u' size_add_bytes: 4608");
+  Write(site_, "a", kBytes, 4608);
+  Pass(site_);
+  expect_incremental(2);
+  Do<VolumeUpdateRequest>(site_, "name: 'a' template_name: 't' size_add_bytes: 8192");
+  Perform(site_, "a", {backup::Transfer::Op::kZero, {kBytes, kBytes + 2 * kBlockBytes}});
+  Pass(site_);
+  expect_incremental(0);
+}
+
+TEST_F(BackupRulesTest, AtLevel5ARestoreThatExceedsAQuotaFailsBeforeItDownloads) {
+  const auto raise = Parsed<metadata::Command>("raise_cluster_level { to: 5 }");
+  ASSERT_EQ(site_.cluster().metadata().Do(raise).status(), absl::OkStatus());
   Do<ProjectCreateRequest>(site_, "name: 'p' settings { volume_bytes: 4096 snapshot_bytes: 4096 }");
   const std::string restore = "kind: RESTORE backup: '" + BackUp(site_) + "' ";
   const std::string target = "target { name: 'p-a' }";

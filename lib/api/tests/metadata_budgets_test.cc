@@ -223,6 +223,8 @@ TEST_F(BudgetsTest, AJoinTokenAdmitsNoMoreHostsThanFit) {
     request.set_name(name);
     request.set_token_digest(std::string(32, name[0]));
     request.mutable_claim()->mutable_restriction()->set_project("acme");
+    request.mutable_claim()->mutable_restriction()->set_project_id(
+        metadata::FindProject(cluster.state(), "acme")->id());
     return cluster.Do(command).status();
   };
   EXPECT_EQ(join("a"), absl::OkStatus());

@@ -370,8 +370,7 @@ TEST(ProjectsTest, RequestIdsAndWatchesAreOfOneProject) {
 TEST(ProjectsTest, AProjectIsNoLimitInAnOpenCluster) {
   Tenants tenants;
   EXPECT_THAT(tenants.Refusal("AccessLock", "unlock: true", ""), HasSubstr("project"));
-  EXPECT_THAT(tenants.Refusal("ProjectDelete", "name: 'acme'", ""),
-              HasSubstr("still has token acme"));
+  EXPECT_THAT(tenants.Refusal("ProjectDelete", "name: 'acme'", ""), HasSubstr("token acme: run"));
   EXPECT_THAT(tenants.Refusal("VolumeList", "filter { project: 'typo' }", ""),
               HasSubstr("NOT_FOUND"));
 }

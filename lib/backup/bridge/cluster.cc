@@ -116,6 +116,22 @@ absl::StatusOr<std::vector<Volume>> Cluster::Snapshots() {
   return ListAll<SnapshotListRequest>(*this);
 }
 
+absl::StatusOr<bool> Cluster::TakesOwners() {
+  constexpr uint32_t kOwnersLevel = 6;
+  SP_ASSIGN_OR_RETURN(const ClusterLevelAnswer answer, Call(ClusterLevelRequest()));
+  return answer.level() >= kOwnersLevel;
+}
+
+absl::StatusOr<ProjectInfo> Cluster::ProjectOfName(const std::string& name) {
+  const absl::StatusOr<ProjectListAnswer> all = Call(ProjectListRequest());
+  if (absl::IsUnimplemented(all.status())) return ProjectInfo();  // Older metadata has none.
+  if (!all.ok()) return all.status();
+  for (const ProjectInfo& one : all->projects()) {
+    if (name.starts_with(one.project().prefix()) && !name.contains('@')) return one;
+  }
+  return ProjectInfo();
+}
+
 ListChanges Cluster::ChangesOf(const std::string& global_id) {
   return [this, global_id](const std::string& since, uint64_t offset_bytes) {
     SnapshotChangesRequest request;

@@ -19,29 +19,30 @@
 namespace storpool::backup {
 namespace {
 
-// The work volume joins the project only by its final name, after the whole download.
+// Below feature level 6 the work volume joins the project only by its final name, and the quota
+// would refuse that after the whole download.
 absl::Status CheckQuotaOfTarget(const Slice& slice, uint64_t size_bytes) {
   const BackupJobCreateRequest& request = slice.job.request();
   const std::string& name = request.target().name();
-  // Older metadata has no projects, and the renaming checks the quota in any case.
-  const ProjectListAnswer all =
-      slice.cluster.Call(ProjectListRequest()).value_or(ProjectListAnswer());
-  for (const ProjectInfo& one : all.projects()) {
-    if (!name.starts_with(one.project().prefix()) || name.find('@') != std::string::npos) continue;
-    const ProjectAmounts &quota = one.project().quota(), &used = one.used();
-    const auto exceeds = [](uint64_t limit, uint64_t sum) { return limit != 0 && sum > limit; };
-    const char* word = exceeds(quota.objects(), used.objects() + 1) ? "objectQuota" : nullptr;
-    if (request.as_snapshot()) {
-      if (exceeds(quota.snapshot_bytes(), used.snapshot_bytes() + size_bytes))
-        word = "snapshotQuota";
-    } else if (exceeds(quota.volume_bytes(), used.volume_bytes() + size_bytes)) {
-      word = "quota";
-    }
-    if (word == nullptr) continue;
-    return absl::ResourceExhaustedError(absl::StrCat(
-        "project ", one.project().name(), " would exceed its ", word, " with the ",
-        FormatSize(size_bytes), " of ", name, "; see 'project ", one.project().name(), " info'"));
+  SP_ASSIGN_OR_RETURN(const ProjectInfo one, slice.cluster.ProjectOfName(name));
+  const ProjectAmounts &quota = one.project().quota(), &used = one.used();
+  const auto exceeds = [](uint64_t limit, uint64_t sum) { return limit != 0 && sum > limit; };
+  const char* word = exceeds(quota.objects(), used.objects() + 1) ? "objectQuota" : nullptr;
+  if (request.as_snapshot()) {
+    if (exceeds(quota.snapshot_bytes(), used.snapshot_bytes() + size_bytes)) word = "snapshotQuota";
+  } else if (exceeds(quota.volume_bytes(), used.volume_bytes() + size_bytes)) {
+    word = "quota";
   }
+  if (word == nullptr) return absl::OkStatus();
+  const std::string excess =
+      absl::StrCat(" its ", word, " with the ", FormatSize(size_bytes), " of ", name,
+                   "; see 'project ", one.project().name(), " info'");
+  SP_ASSIGN_OR_RETURN(const bool is_allowed, slice.cluster.TakesOwners());
+  if (!is_allowed) {
+    return absl::ResourceExhaustedError("project " + one.project().name() + " would exceed" +
+                                        excess);
+  }
+  AddResult(slice.job, "project " + one.project().name() + " exceeds" + excess);
   return absl::OkStatus();
 }
 

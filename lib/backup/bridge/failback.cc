@@ -7,9 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
 #include "lib/backup/bridge/copies.h"
 #include "lib/backup/state/jobs.h"
 #include "lib/base/assign_or_return.h"
@@ -18,32 +16,10 @@
 namespace storpool::backup {
 namespace {
 
-// Of changes: a later failover comes first, then a later upload.
-using Age = std::pair<uint64_t, uint64_t>;
-Age AgeOf(const BackupInfo& changes) {
-  return {std::max(changes.origin_order(), NumberOfGlobalId(changes.origin_id())), changes.order()};
-}
-
 // Among the changes of one cluster: a later `site sendBack`, then the volume of a later failover.
 std::pair<uint64_t, uint64_t> PositionOf(const BackupInfo& changes) {
   return {changes.group().empty() ? changes.order() : NumberOfGlobalId(changes.group()),
           NumberOfSeries(changes.series())};
-}
-
-struct Applied {
-  std::string origin_series;
-  Age age;
-};
-
-Applied AppliedTo(const Volume& volume) {
-  const std::vector<std::string> parts =
-      absl::StrSplit(TagValue(volume.tags(), kFailedBackTag), ':');
-  Applied applied;
-  if (parts.size() == 4 && absl::SimpleAtoi(parts[2], &applied.age.first) &&
-      absl::SimpleAtoi(parts[3], &applied.age.second)) {
-    applied.origin_series = parts[0] + "/" + parts[1];
-  }
-  return applied;
 }
 
 struct FailBackStep {
@@ -123,6 +99,9 @@ class FailBackPlan {
   absl::Status Load() {
     SP_RETURN_IF_ERROR(slice_.location.Refresh());
     SP_ASSIGN_OR_RETURN(snapshots_, slice_.cluster.Snapshots());
+    const absl::StatusOr<ProjectListAnswer> projects = slice_.cluster.Call(ProjectListRequest());
+    if (!absl::IsUnimplemented(projects.status())) SP_RETURN_IF_ERROR(projects.status());
+    projects_ = projects.value_or(ProjectListAnswer());
     SP_ASSIGN_OR_RETURN(volumes_, slice_.cluster.Volumes());
     for (const auto& [name, series] : slice_.location.series()) {
       for (const BackupInfo& info : series.index.backups()) {
@@ -351,6 +330,18 @@ class FailBackPlan {
     }
   }
 
+  // A volume that is created again goes to the project of its name, which may be another by now.
+  const Project* LaterProjectOf(const FailBackStep& step) const {
+    const std::string& origin = step.changes.origin_series();
+    if (step.volume.id() != 0 || !slice_.location.IsOwn(origin)) return nullptr;
+    for (const ProjectInfo& one : projects_.projects()) {
+      if (step.name.starts_with(one.project().prefix()) &&
+          one.project().id() > NumberOfSeries(origin))
+        return &one.project();
+    }
+    return nullptr;
+  }
+
   void AddDoubts(const FailBackStep& step) {
     const BackupInfo& changes = step.changes;
     const std::string subject =
@@ -359,6 +350,10 @@ class FailBackPlan {
       notes.push_back(subject + " are damaged; 'site sendBack' sends them again");
     if (step.volume.id() != 0 && !IsOfThisVolume(changes, step.volume)) {
       doubts.push_back(subject + " are of a former volume of this name");
+    }
+    if (const Project* later = LaterProjectOf(step)) {
+      doubts.push_back(absl::StrCat(subject, " are of a volume that is older than project ",
+                                    later->name(), ", which would get them"));
     }
     if (HasFailedOverSince(step)) {
       doubts.push_back(subject +
@@ -401,6 +396,7 @@ class FailBackPlan {
   const Slice& slice_;
   const BackupJobCreateRequest& request_;
   std::vector<Volume> volumes_, snapshots_;
+  ProjectListAnswer projects_;
   Groups groups_;
 };
 
@@ -430,23 +426,12 @@ class FailBackPlanTask final : public Task {
 
 }  // namespace
 
-bool HasFailedBackTo(const Volume& volume, const BackupInfo& changes) {
-  const Applied applied = AppliedTo(volume);
-  return applied.origin_series == changes.origin_series() && AgeOf(changes) <= applied.age;
-}
-
 absl::Status CheckUnused(Cluster& cluster, const Volume& volume, const BackupJob::Target& target) {
   SP_RETURN_IF_ERROR(cluster.CheckDetached(volume));
   if (volume.next_generation() == target.next_generation()) return absl::OkStatus();
   return absl::AbortedError(absl::StrCat("volume ", volume.name(),
                                          " may have been written since this job was created; to "
                                          "fail back all the same, run 'site failBack' again"));
-}
-
-void AddFailedBackTag(const BackupInfo& changes, Tags& tags) {
-  SetTag(tags, kFailedBackTag,
-         absl::StrCat(SeriesAsTag(changes.origin_series()), ":", AgeOf(changes).first, ":",
-                      changes.order()));
 }
 
 absl::Status ResolveFailBack(const Slice& slice) {

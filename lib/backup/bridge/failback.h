@@ -7,13 +7,11 @@
 // revert.
 #pragma once
 
+#include "lib/backup/bridge/failback_tag.h"
 #include "lib/backup/bridge/task.h"
 
 namespace storpool::backup {
 
-// Whether the volume's tag names these changes, or later ones.
-bool HasFailedBackTo(const Volume& volume, const BackupInfo& changes);
-void AddFailedBackTag(const BackupInfo& changes, Tags& tags);
 // kAborted if it is attached, or has been since the job was created.
 absl::Status CheckUnused(Cluster& cluster, const Volume& volume, const BackupJob::Target& target);
 

@@ -31,6 +31,17 @@ std::map<std::string, VolumeGroup> SelectedGroups(const BackupSchedule& schedule
   return groups;
 }
 
+// A snapshot belongs to the project that has enrolled its volume, or else to none.
+absl::Status SetOwners(Cluster& cluster, const BackupSchedule& schedule, const VolumeGroup& group,
+                       SnapshotCreateRequest& create) {
+  for (int i = 0; i < create.volumes_size(); ++i) {
+    if (!IsEnrolledByProject(schedule, *group[i])) continue;
+    SP_ASSIGN_OR_RETURN(const bool takes_owners, cluster.TakesOwners());
+    if (takes_owners) create.mutable_volumes(i)->set_project(group[i]->project());
+  }
+  return absl::OkStatus();
+}
+
 absl::Status TakeLocalSnapshots(Cluster& cluster, const BackupSchedule& schedule,
                                 const Inventory& inventory, bool& took_snapshots) {
   const std::string slot = absl::StrCat(SlotOf(schedule, cluster.now_seconds()));
@@ -50,6 +61,7 @@ absl::Status TakeLocalSnapshots(Cluster& cluster, const BackupSchedule& schedule
     for (const Volume* one : group) create.add_volumes()->set_volume(ByGlobalId(one->global_id()));
     SetTag(*create.mutable_tags(), kScheduleTag, schedule.name());
     SetTag(*create.mutable_tags(), kSlotTag, slot);
+    SP_RETURN_IF_ERROR(SetOwners(cluster, schedule, group, create));
     const absl::Status taken = cluster.Call(create).status();
     took_snapshots = took_snapshots || taken.ok();
     status.Update(taken);
@@ -71,7 +83,10 @@ absl::Status StartBackup(Cluster& cluster, const Location& location, const Backu
   for (const Volume* volume : group) request.add_volumes(ByGlobalId(volume->global_id()));
   if (!group.empty()) {
     SnapshotCreateRequest create = SnapshotsFor(request, location.key());
-    if (schedule != nullptr) SetTag(*create.mutable_tags(), kUploadScheduleTag, schedule->name());
+    if (schedule != nullptr) {
+      SetTag(*create.mutable_tags(), kUploadScheduleTag, schedule->name());
+      SP_RETURN_IF_ERROR(SetOwners(cluster, *schedule, group, create));
+    }
     SP_ASSIGN_OR_RETURN(const SnapshotCreateAnswer snapshots, cluster.Call(create));
     AddItems(snapshots, location.record().branch(), job);
   }

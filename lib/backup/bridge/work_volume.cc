@@ -44,6 +44,26 @@ absl::Status ChooseStart(const Slice& slice, const Manifest& manifest,
   return absl::OkStatus();
 }
 
+// The project of what the work volume will become, against which it counts meanwhile.
+absl::StatusOr<std::string> OwnerOfWork(const Slice& slice) {
+  const BackupJobCreateRequest& request = slice.job.request();
+  const bool fails_back = request.kind() == JobKind::FAIL_BACK;
+  std::string owner;
+  if (fails_back && MakesSnapshot(slice)) {
+    SP_ASSIGN_OR_RETURN(const VolumeInfoAnswer stale, slice.cluster.Find(slice.item().volume()));
+    owner = stale.volume().project();
+  } else if (request.kind() != JobKind::FOLLOW) {
+    SP_ASSIGN_OR_RETURN(
+        const ProjectInfo info,
+        slice.cluster.ProjectOfName(fails_back ? slice.item().volume() : request.target().name()));
+    owner = info.project().name();
+    if (owner.empty()) owner = request.target().project();
+  }
+  if (owner.empty()) return owner;
+  SP_ASSIGN_OR_RETURN(const bool takes_owners, slice.cluster.TakesOwners());
+  return takes_owners ? owner : request.target().project();
+}
+
 // The name, tags and placement of a new work volume.
 absl::StatusOr<VolumeCreateRequest> DescribeWork(const Slice& slice, const BackupInfo& info,
                                                  const BackupJob::Work& work) {
@@ -53,6 +73,7 @@ absl::StatusOr<VolumeCreateRequest> DescribeWork(const Slice& slice, const Backu
   create.clear_request_id();
   create.clear_tags();
   create.set_name(work.name());
+  SP_ASSIGN_OR_RETURN(*create.mutable_project(), OwnerOfWork(slice));
   create.set_parent(work.start().empty() ? "" : ByGlobalId(work.start()));
   create.set_size_bytes(work.start().empty() ? info.size_bytes() : 0);
   Tags& tags = *create.mutable_tags();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/civil_time.h"
 #include "lib/backup/state/state.h"
@@ -28,6 +29,19 @@ void KeepNewestOfEach(int64_t (*period_of)(int64_t), uint32_t periods,
   for (size_t i = times.size(); i-- > 0 && seen.size() < periods;) {
     if (seen.insert(period_of(times[i])).second) kept[i] = true;
   }
+}
+
+// By its template, or by one of the tags that `counts`.
+bool SelectsBy(const BackupSchedule& schedule, const Volume& volume,
+               absl::FunctionRef<bool(const std::string& tag)> counts) {
+  const auto has = [&](const std::string& name, const std::string& wanted) {
+    const std::string value = TagValue(volume.tags(), name);
+    return !value.empty() && (wanted.empty() || wanted == value) && counts(name);
+  };
+  return has("vc-policy", schedule.name()) ||
+         std::ranges::contains(schedule.templates(), volume.template_name()) ||
+         std::ranges::any_of(schedule.tags(),
+                             [&](const Tag& tag) { return has(tag.name(), tag.value()); });
 }
 
 }  // namespace
@@ -57,13 +71,13 @@ bool Selects(const BackupSchedule& schedule, const Volume& volume) {
       !TagValue(tags, kReplicaTag).empty()) {
     return false;
   }
-  const auto has = [&](const Tag& wanted) {
-    const std::string value = TagValue(tags, wanted.name());
-    return !value.empty() && (wanted.value().empty() || wanted.value() == value);
-  };
-  return TagValue(tags, "vc-policy") == schedule.name() ||
-         std::ranges::count(schedule.templates(), volume.template_name()) > 0 ||
-         std::ranges::any_of(schedule.tags(), has);
+  return SelectsBy(schedule, volume, [](const std::string&) { return true; });
+}
+
+bool IsEnrolledByProject(const BackupSchedule& schedule, const Volume& volume) {
+  return !volume.project().empty() && !SelectsBy(schedule, volume, [&](const std::string& tag) {
+    return std::ranges::contains(volume.admin_tags(), tag);
+  });
 }
 
 std::string GroupKeyOf(const Volume& volume) {

@@ -17,6 +17,8 @@ absl::Status ValidateSchedule(const BackupSchedule& schedule);
 
 // `volume` must have the current name of its template.
 bool Selects(const BackupSchedule& schedule, const Volume& volume);
+// Of a volume that it selects: whether only tags that the volume's project has set do that.
+bool IsEnrolledByProject(const BackupSchedule& schedule, const Volume& volume);
 // Volumes with the same key are snapshotted at one instant.
 std::string GroupKeyOf(const Volume& volume);
 // The start of the interval that `now_seconds` lies in. A schedule runs once in each.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string_view>
 
+#include "lib/metadata/state/access/projects.h"
 #include "lib/metadata/state/cluster/enrollment.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/model/cluster_level.h"
@@ -88,8 +89,14 @@ uint32_t LevelOf(const Tags& tags) {
 
 uint32_t LevelOf(const SnapshotCreateRequest& create) {
   uint32_t level = LevelOf(create.tags());
-  for (const auto& one : create.volumes()) level = std::max(level, LevelOf(one.tags()));
+  for (const auto& one : create.volumes()) {
+    level = std::max({level, LevelOf(one.tags()), one.project().empty() ? 0 : kProjectRulesLevel});
+  }
   return level;
+}
+
+uint32_t LevelOf(const VolumeCreateRequest& create) {
+  return std::max(LevelOf(create.tags()), create.project().empty() ? 0 : kProjectRulesLevel);
 }
 
 // Of fields that older programs would pass over.
@@ -158,7 +165,7 @@ uint32_t LevelOfFields(const Command& command) {
   needs(model::kCausesLevel, std::ranges::any_of(command.change_members().disks_out(),
                                                  &ChangeMembers::DiskOut::has_cause));
   needs(model::kWriteLocksLevel, attach.write_lock() || attach.reported());
-  return std::max({level, LevelOf(update.tags()), LevelOf(command.create_volume().create().tags()),
+  return std::max({level, LevelOf(update.tags()), LevelOf(command.create_volume().create()),
                    LevelOf(command.create_snapshots().create())});
 }
 

@@ -2,6 +2,7 @@
 
 #include "lib/base/check.h"
 #include "lib/metadata/state/access/metadata_budget.h"
+#include "lib/metadata/state/access/project_rules.h"
 #include "lib/metadata/state/access/project_scope.h"
 #include "lib/metadata/state/core/requests.h"
 #include "lib/metadata/state/restore/restoring.h"
@@ -201,7 +202,7 @@ absl::Status Apply(Records& r, const Command& command, Outcome& out) {
       return absl::OkStatus();
     }
   }
-  SP_RETURN_IF_ERROR(ApplyOne(r, command, out));
+  SP_RETURN_IF_ERROR(ApplyWithinRules(r, command, out, [&] { return ApplyOne(r, command, out); }));
   if (command.has_request()) {
     KeepDone(r, command.request(), out.result);
     TrimRequestsOfProjects(r);

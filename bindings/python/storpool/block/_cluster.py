@@ -55,6 +55,8 @@ class Cluster:
 
     def load(self) -> Load:
         samples = self.call("TrafficList")["samples"]
+        if not samples:  # It raises the refusal if that is because the token is a project's.
+            self.space()
         return read(Load, samples[-1].get("rates", {}) if samples else {})
 
     def work(self) -> list[Work]:

@@ -29,6 +29,7 @@ class HistoryCluster {
   ~HistoryCluster();
 
   metadata::FakeCluster& fake() { return fake_; }
+  Admin& admin() { return *admin_; }  // until the leader restarts
   const metadata::State& state() { return fake_.state(); }
 
   // Runs the cluster until the answer. kDeadlineExceeded if that takes long; the command goes on.

@@ -78,6 +78,10 @@ void RandomHistory::Step() {
   if (round_.empty()) PlanRound();
   const AdminMethod& method = *round_.back();
   round_.pop_back();
+  Step(method);
+}
+
+void RandomHistory::Step(const AdminMethod& method) {
   uint64_t& successes = successes_[method.name];
   const Hint* hint = std::ranges::find(kHints, method.name, &Hint::method);
   const bool is_hinted =
@@ -89,7 +93,9 @@ void RandomHistory::Step() {
     drawer_.Fill(cluster_.state(), cluster_.fake().clock.WallSeconds(), *request);
     ReplaceFields(given, *request);
     const Instant began = cluster_.fake().reactor.Now();
-    const absl::Status status = cluster_.Call(*request, DrawCaller(method)).status();
+    const metadata::Caller caller = DrawCaller(method);
+    if (before_call) before_call(caller);
+    const absl::Status status = cluster_.Call(*request, caller).status();
     if (on_call) on_call(*request, status);
     if (status.ok()) {
       ++successes;

@@ -22,6 +22,8 @@ class RandomHistory {
 
   // Draws requests for the next method until one is accepted, or too many were refused.
   void Step();
+  // The same for this method, beside the round.
+  void Step(const AdminMethod& method);
   void RunRound();
 
   HistoryCluster& cluster() { return cluster_; }
@@ -30,7 +32,8 @@ class RandomHistory {
   // The same for a field, by its full name (FieldsBelow).
   uint64_t SuccessesOf(const std::string& field) const { return drawer_.SuccessesOf(field); }
 
-  // Hears of each drawn request and its outcome.
+  // These hear of each drawn request: of its caller, then of its outcome.
+  std::function<void(const metadata::Caller&)> before_call;
   std::function<void(const google::protobuf::Message&, const absl::Status&)> on_call;
 
  private:

@@ -35,7 +35,7 @@ constexpr FieldValues kFieldValues[] = {
     {"Volume Space", "name names", "$volume $snapshot"},
     {"Template", "name rename", "$template t1 t2"},
     {"PlacementGroup", "name rename", "$group g1 g2"},
-    {"Project", "name", "$project p1 p2 p3"},
+    {"Project", "name", "$project p1 p2 p3 p4"},
     {"Host Restricted", "name", "$host h1 h2 h3"},
     {"Token", "name", "$token k1 k2 k3"},
     {"BackupJob", "id", "$job"},

@@ -8,7 +8,9 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/metadata/state/access/project_removal.h"
 #include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/access/quotas.h"
 #include "lib/metadata/state/cluster/hosts.h"
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/core/find_by_name.h"
@@ -76,7 +78,7 @@ void PutProject(Records& r, const Project& project, Outcome& out) {
 
 void PutWithOwner(Records& r, Volume volume, const std::string& project, Outcome& out) {
   const uint64_t id = volume.id();
-  volume.set_project(project);
+  SetOwner(r, project, volume);
   r.volumes.Put(id, std::move(volume));
   TouchVolume(r, id, out);
   BumpGeneration(r, out);
@@ -108,6 +110,27 @@ absl::Status CheckNewProject(const Records& r, const Project& project) {
       absl::StrCat("there are ", kProjectsMax, " projects: delete unused ones"));
 }
 
+// Whether a snapshot changes its owner with its volume. An admin's schedules stay the admin's.
+bool FollowsVolume(const Records& r, const Volume& snapshot, const Volume& volume) {
+  if (snapshot.on_volume() != volume.id() || snapshot.project() != volume.project()) return false;
+  return !HasProjectRules(r) || !volume.project().empty() || !IsOfBackups(snapshot);
+}
+
+// Whether a new project gets it. An internal name says nothing of the owner.
+bool IsAdopted(const Records& r, const Project& project, const Volume& volume) {
+  const auto has_prefix = [&](const Volume& one) {
+    return one.name().starts_with(project.prefix());
+  };
+  if (!HasProjectRules(r)) return has_prefix(volume);
+  if (!IsInternalName(r, volume.name()) && has_prefix(volume)) {
+    return !volume.deleted() || volume.has_trash();
+  }
+  const Volume* of = r.volumes.Find(volume.on_volume());
+  // A transient snapshot belongs with its clone.
+  return of != nullptr && !volume.transient() && FollowsVolume(r, volume, *of) &&
+         IsAdopted(r, project, *of);
+}
+
 absl::Status CreateProject(Records& r, const ProjectCreateRequest& c, Outcome& out) {
   Project project;
   project.set_name(c.name());
@@ -121,7 +144,7 @@ absl::Status CreateProject(Records& r, const ProjectCreateRequest& c, Outcome& o
   }
   std::vector<Volume> adopted;
   for (const auto& [id, volume] : r.volumes.all()) {
-    if (!volume.name().starts_with(project.prefix())) continue;
+    if (!IsAdopted(r, project, volume)) continue;
     if (!volume.project().empty()) {
       return ObjectExists(absl::StrCat(Called(volume), " of project ", volume.project(),
                                        " has the prefix; rename it, or choose another 'prefix'"));
@@ -133,6 +156,12 @@ absl::Status CreateProject(Records& r, const ProjectCreateRequest& c, Outcome& o
         absl::StrCat("the names of ", adopted.size(), " volumes and snapshots begin with ",
                      project.prefix(), ", such as ", Called(adopted.front()),
                      "; add 'adopt' to give them to the project, or choose another 'prefix'"));
+  }
+  if (HasProjectRules(r)) {
+    ClusterRecord cluster = r.cluster;
+    project.set_id(cluster.next_volume());
+    cluster.set_next_volume(project.id() + 1);
+    PutCluster(r, cluster);
   }
   PutProject(r, project, out);
   for (Volume& volume : adopted) PutWithOwner(r, std::move(volume), project.name(), out);
@@ -148,39 +177,6 @@ absl::Status UpdateProject(Records& r, const ProjectUpdateRequest& c, Outcome& o
   return absl::OkStatus();
 }
 
-// One of the things that belong to it, with the remedy; empty if there is none.
-std::string MemberOfProject(const Records& r, const std::string& name) {
-  if (const uint64_t objects = r.UseOf(name).all.objects(); objects != 0) {
-    return absl::StrCat(objects, " volumes and snapshots, the trash included; delete and purge ",
-                        "them, or run 'project ", name, " remove volume NAME'");
-  }
-  for (const auto& [key, record] : r.tokens.all()) {
-    if (record.token().project() != name) continue;
-    return absl::StrCat("token ", record.token().name(), "; delete it");
-  }
-  const auto with_remedy = [&name](const std::string& object) {
-    return absl::StrCat(object, "; run 'project ", name, " remove ", object, "'");
-  };
-  for (const auto& [key, host] : r.hosts.all()) {
-    if (host.project() == name) return with_remedy("host " + host.name());
-  }
-  for (const IscsiInitiator& initiator : IscsiOf(r).initiators()) {
-    if (initiator.project() == name) return with_remedy("initiator " + initiator.name());
-  }
-  return "";
-}
-
-absl::Status DeleteProject(Records& r, const std::string& name, Outcome& out) {
-  const auto known = r.project_names.find(name);
-  if (known == r.project_names.end()) return NoProject(name);
-  if (const std::string member = MemberOfProject(r, name); !member.empty()) {
-    return Busy(absl::StrCat("project ", name, " still has ", member));
-  }
-  r.projects.Erase(known->second);
-  BumpGeneration(r, out);
-  return absl::OkStatus();
-}
-
 std::string NewOwner(const ProjectAssignRequest& c) { return c.remove() ? "" : c.project(); }
 
 absl::Status CheckOwner(const ProjectAssignRequest& c, const std::string& object,
@@ -191,9 +187,11 @@ absl::Status CheckOwner(const ProjectAssignRequest& c, const std::string& object
       c.remove() ? "" : absl::StrCat("; first run 'project ", owner, " remove ", object, "'")));
 }
 
-// An attachment or export that would join two projects once the object of `c` has been added.
+// An attachment or export that would join two projects once the object of `c` has been added. Only
+// below kProjectRulesLevel.
 absl::Status CheckJoinsNoOther(const Records& r, const ProjectAssignRequest& c,
                                const std::vector<Volume>& added_volumes = {}) {
+  if (HasProjectRules(r)) return absl::OkStatus();
   const auto check = [&](uint64_t id, const std::string& user, const std::string& owner,
                          bool is_added) {
     const Volume& volume = *r.volumes.Find(id);
@@ -234,13 +232,11 @@ absl::Status AssignVolume(Records& r, const ProjectAssignRequest& c, Outcome& ou
   if (r.operations_of.contains(found->lineage())) return BusyWithOperation(r, *found);
   std::vector<Volume> volumes = {*found};
   for (const auto& [id, snapshot] : r.volumes.all()) {
-    if (snapshot.on_volume() == found->id() && snapshot.project() == found->project()) {
-      volumes.push_back(snapshot);
-    }
+    if (FollowsVolume(r, snapshot, *found)) volumes.push_back(snapshot);
   }
   for (Volume& volume : volumes) {
-    volume.set_project(NewOwner(c));
-    if (!volume.deleted()) SP_RETURN_IF_ERROR(CheckNameFitsOwner(r, volume));
+    SetOwner(r, NewOwner(c), volume);
+    if (!volume.deleted() && !HasProjectRules(r)) SP_RETURN_IF_ERROR(CheckNameFitsOwner(r, volume));
   }
   SP_RETURN_IF_ERROR(CheckQuotas(r, volumes));
   SP_RETURN_IF_ERROR(CheckJoinsNoOther(r, c, volumes));

@@ -39,13 +39,15 @@ void ChargeVolume(Records& r, uint64_t id, const UsedBytes& bytes, int sign) {
   }
 }
 
-// A project enrolls its volumes in schedules, so it causes their snapshots without owning them.
+// A project's volumes cause the snapshots of schedules, also those that it does not own.
 void ChargeObject(Records& r, const Volume& volume, int sign) {
   const bool is_owned = !volume.project().empty();
-  if (!is_owned && (volume.on_volume() == 0 || !IsOfSchedule(volume.tags()))) return;
+  const bool is_scheduled = volume.on_volume() != 0 && IsOfSchedule(volume.tags());
+  if (!is_owned && !is_scheduled) return;
   const int64_t bytes = kObjectOverheadBytes + BytesOf(volume);
-  if (is_owned) return ChargeProject(r, volume.project(), {.all = bytes}, sign);
-  ChargeVolume(r, volume.on_volume(), {.all = bytes, .of_schedules = bytes}, sign);
+  const UsedBytes used = {.all = bytes, .of_schedules = is_scheduled ? bytes : 0};
+  is_owned ? ChargeProject(r, volume.project(), used, sign)
+           : ChargeVolume(r, volume.on_volume(), used, sign);
 }
 
 }  // namespace

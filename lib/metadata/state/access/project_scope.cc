@@ -37,25 +37,25 @@ constexpr ClassifiedFields kClassifiedFields[] = {
     {"PlacementGroupListRequest", kPlain, "name"},
     {"TemplateListRequest", kTemplate, "name"},
     {"TrafficListRequest", kPlain, "volumes_max"},
-    {"TrafficListRequest", kOwnVolume, "volume"},
+    {"TrafficListRequest", kOwnToRead, "volume"},
 
     {"VolumeFilter", kPlain, "name_prefix tags client project"},
     {"VolumeFilter", kTemplate, "template_name"},
     {"VolumeListRequest", kPlain, "page_size page"},
     {"VolumeListRequest", kNested, "filter"},
     {"SnapshotListRequest", kPlain, "snapshot page_size page"},
-    {"SnapshotListRequest", kOwnVolume, "volume"},
+    {"SnapshotListRequest", kOwnToRead, "volume"},
     {"SnapshotListRequest", kNested, "filter"},
     {"VolumeInfoRequest", kPlain, "snapshot"},
     {"VolumeInfoRequest", kReadable, "name"},
     {"VolumeDescribeRequest", kPlain, "snapshot"},
     {"VolumeDescribeRequest", kReadable, "name"},
     {"VolumeStatusRequest", kPlain, "snapshot"},
-    {"VolumeStatusRequest", kOwnVolume, "name"},
+    {"VolumeStatusRequest", kOwnToRead, "name"},
     {"SpaceListRequest", kPlain, "snapshots explain project"},
-    {"SpaceListRequest", kOwnVolume, "names"},
+    {"SpaceListRequest", kOwnToRead, "names"},
     {"SnapshotChangesRequest", kPlain, "offset_bytes"},
-    {"SnapshotChangesRequest", kOwnVolume, "snapshot"},
+    {"SnapshotChangesRequest", kOwnToRead, "snapshot"},
     {"SnapshotChangesRequest", kReadable, "since"},
 
     {"VolumeCreateRequest", kPlain, "size_bytes request_id"},
@@ -65,7 +65,7 @@ constexpr ClassifiedFields kClassifiedFields[] = {
     {"VolumeCreateRequest", kReadable, "parent"},
     {"VolumeCreateRequest", kOwnVolume, "base_on"},
     {"VolumeCreateRequest", kLimits, "limits"},
-    {"VolumeCreateRequest", kRefused, "replication place_all place_head place_tail"},
+    {"VolumeCreateRequest", kRefused, "replication place_all place_head place_tail project"},
     {"VolumeUpdateRequest", kPlain,
      "size_bytes size_add_bytes shrink_ok snapshot bind delete_at_seconds "
      "delete_after_seconds request_id run_if_version_is cancel_move discard_writes"},
@@ -95,6 +95,7 @@ constexpr ClassifiedFields kClassifiedFields[] = {
     {"SnapshotCreateRequest.One", kTags, "tags"},
     {"SnapshotCreateRequest.One", kOwnVolume, "volume"},
     {"SnapshotCreateRequest.One", kNewName, "name"},
+    {"SnapshotCreateRequest.One", kRefused, "project"},
 
     // A project may list and end every attachment of its volumes, also one that an admin has made.
     {"AttachRequest", kPlain,
@@ -108,7 +109,7 @@ constexpr ClassifiedFields kClassifiedFields[] = {
     {"AttachReconnectRequest", kPlain, "snapshot client"},
     {"AttachReconnectRequest", kOwnVolume, "volume"},
     {"AttachListRequest", kPlain, "client page_size page"},
-    {"AttachListRequest", kOwnVolume, "volume"},
+    {"AttachListRequest", kOwnToRead, "volume"},
     {"ReassignRequest", kPlain, "wait timeout_seconds"},
     {"ReassignRequest", kNested, "entries"},
     {"ReassignRequest.One", kPlain, "snapshot detach detach_all force"},
@@ -208,8 +209,9 @@ class ScopeCheck {
       case kNested:
         return Check(nested());
       case kOwnVolume:
+      case kOwnToRead:
       case kReadable:
-        return CheckVolume(text(), MeansSnapshot(message, field), of_class == kReadable);
+        return CheckVolume(text(), MeansSnapshot(message, field), of_class);
       case kNewName:
         return CheckNewName(text());
       case kTemplate:
@@ -231,17 +233,29 @@ class ScopeCheck {
                                                     "; leave it out, or ask an admin"));
   }
 
-  absl::Status CheckVolume(const std::string& name, bool snapshot, bool may_be_public) const {
+  absl::Status CheckVolume(const std::string& name, bool snapshot, FieldClass of_class) const {
     const absl::StatusOr<Volume> volume = FindVolume(r_, name);
     if (!volume.ok() || !Sees(project_.name(), *volume)) return NoSuchVolume(name, snapshot);
-    if (may_be_public || volume->project() == project_.name()) return absl::OkStatus();
+    if (of_class != kReadable && volume->project() != project_.name()) {
+      return absl::PermissionDeniedError(absl::StrCat(
+          Called(*volume), " is public, and not of project ", project_.name(), "; clone it"));
+    }
+    if (of_class != kOwnVolume || !IsOfBackups(*volume) || !HasProjectRules(r_)) {
+      return absl::OkStatus();
+    }
     return absl::PermissionDeniedError(absl::StrCat(
-        Called(*volume), " is public, and not of project ", project_.name(), "; clone it"));
+        Called(*volume),
+        IsWorkOfRestore(*volume)
+            ? " is being restored from a backup; wait, or have an admin cancel that job"
+            : " was taken by a backup schedule, so only an admin can delete, change or attach it; "
+              "you can clone it, or revert to it"));
   }
 
-  // An "@" marks the names that metadata gives to snapshots, whoever takes them.
   absl::Status CheckNewName(const std::string& name) const {
     if (name.empty() || OwnerOfName(r_, name) == project_.name()) return absl::OkStatus();
+    if (!name.contains('@') && IsInternalName(r_, name)) {
+      return InvalidParam("restores and benchmarks get names like " + name + "; choose another");
+    }
     return InvalidParam(absl::StrCat("new names in project ", project_.name(), " must begin with ",
                                      project_.prefix(), " and have no @; '", name, "' does not"));
   }

@@ -18,7 +18,8 @@ enum class FieldClass {
   kPlain,      // names no object; or its handler looks only among the project's
   kNested,     // a message whose own fields have classes
   kRefused,    // for callers without a project only
-  kOwnVolume,  // or snapshot
+  kOwnVolume,  // or snapshot; not one of backups
+  kOwnToRead,  // also one of backups
   kReadable,   // likewise, or a public snapshot
   kNewName,
   kTemplate,

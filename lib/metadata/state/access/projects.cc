@@ -1,47 +1,26 @@
 #include "lib/metadata/state/access/projects.h"
 
 #include <algorithm>
-#include <map>
 
 #include "absl/strings/str_cat.h"
-#include "lib/base/check.h"
-#include "lib/base/size.h"
+#include "lib/metadata/state/access/metadata_use.h"
+#include "lib/metadata/state/access/quotas.h"
 #include "lib/metadata/state/cluster/hosts.h"
+#include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/volumes/volume_limits.h"
-#include "lib/metadata/state/volumes/volume_parts.h"
 
 namespace storpool::metadata {
 namespace {
 
-struct QuotaKind {
-  const char* word;  // as in storpoolctl
-  uint64_t (ProjectAmounts::*amount)() const;
-  bool is_size;
-};
-constexpr QuotaKind kQuotaKinds[] = {{"quota", &ProjectAmounts::volume_bytes, true},
-                                     {"snapshotQuota", &ProjectAmounts::snapshot_bytes, true},
-                                     {"objectQuota", &ProjectAmounts::objects, false}};
+// The names and tags are those of lib/backup and of `storpoolctl bench`.
+constexpr std::string_view kWorkPrefix = "restoring-";
+constexpr std::string_view kInternalPrefixes[] = {kWorkPrefix, "replica-", "bench-"};
+constexpr size_t kInternalDigits = 16;
 
-absl::Status CheckGrowth(const Project& project, const Records::ProjectUse& use,
-                         const ProjectAmounts& growth, const QuotaKind& kind) {
-  const uint64_t quota = (project.quota().*kind.amount)(), used = (use.all.*kind.amount)();
-  const auto more = static_cast<int64_t>((growth.*kind.amount)());
-  if (quota == 0 || more <= 0 || static_cast<uint64_t>(more) <= quota - std::min(quota, used)) {
-    return absl::OkStatus();
-  }
-  const auto text = [&kind](uint64_t n) { return kind.is_size ? FormatSize(n) : absl::StrCat(n); };
-  const uint64_t deleted = (use.deleted.*kind.amount)();
-  return Because(
-      reasons::kQuotaExceeded,
-      InsufficientResources(absl::StrCat(
-          "project ", project.name(), " would exceed its ", kind.word, " of ", text(quota),
-          ": it uses ", text(used), ", and this needs ", text(static_cast<uint64_t>(more)), " more",
-          deleted == 0 ? ""
-                       : absl::StrCat("; the trash and deleted snapshots that are still needed ",
-                                      "account for ", text(deleted)),
-          "; delete ", deleted == 0 ? "" : "or purge ",
-          "something, or have an admin raise the quota")));
+bool HasTag(const Tags& tags, std::string_view name) {
+  return std::ranges::any_of(
+      tags, [name](const Tag& tag) { return tag.name() == name && !tag.value().empty(); });
 }
 
 uint64_t AtMost(uint64_t limit, uint64_t max) {
@@ -49,6 +28,8 @@ uint64_t AtMost(uint64_t limit, uint64_t max) {
 }
 
 }  // namespace
+
+bool HasProjectRules(const Records& r) { return ClusterLevel(r) >= kProjectRulesLevel; }
 
 const Project* FindProject(const Records& r, std::string_view name) {
   const auto key = r.project_names.find(name);
@@ -61,32 +42,86 @@ absl::Status NoProject(std::string_view name) {
       absl::StrCat("project '", std::string(name), "' does not exist; 'project list' shows all"));
 }
 
+bool IsInternalName(const Records& r, std::string_view name) {
+  if (name.contains('@')) return true;
+  return HasProjectRules(r) && std::ranges::any_of(kInternalPrefixes, [name](auto prefix) {
+           return name.starts_with(prefix) && name.size() == prefix.size() + kInternalDigits &&
+                  name.find_first_not_of("0123456789abcdef", prefix.size()) == name.npos;
+         });
+}
+
 std::string OwnerOfName(const Records& r, std::string_view name) {
-  if (name.find('@') != std::string_view::npos) return "";
+  if (IsInternalName(r, name)) return "";
   for (const auto& [key, project] : r.projects.all()) {
     if (name.starts_with(project.prefix())) return project.name();
   }
   return "";
 }
 
-std::string OwnerOfNew(const Records& r, std::string_view name) {
-  return r.project.empty() ? OwnerOfName(r, name) : r.project;
+absl::StatusOr<std::string> OwnerOfNew(const Records& r, std::string_view name,
+                                       const std::string& asked) {
+  if (!r.project.empty()) return r.project;
+  const std::string of_name = OwnerOfName(r, name);
+  if (asked.empty()) return of_name;
+  if (FindProject(r, asked) == nullptr) return NoProject(asked);
+  if (of_name.empty() || of_name == asked) return asked;
+  return InvalidParam(absl::StrCat("the name ", std::string(name), " is reserved for project ",
+                                   of_name, "; choose another for project ", asked));
+}
+
+absl::Status NameIsReserved(const Records& r, const std::string& project, const Volume& volume) {
+  return InvalidParam(absl::StrCat("names that begin with ", FindProject(r, project)->prefix(),
+                                   " are reserved for project ", project, "; give ", Called(volume),
+                                   " another name, or keep it in that project"));
 }
 
 absl::Status CheckNameFitsOwner(const Records& r, const Volume& volume) {
   const std::string owner = OwnerOfName(r, volume.name());
   if (owner.empty() || owner == volume.project()) return absl::OkStatus();
-  return InvalidParam(absl::StrCat("names that begin with ", FindProject(r, owner)->prefix(),
-                                   " are reserved for project ", owner, "; give ", Called(volume),
-                                   " another name, or keep it in that project"));
+  return NameIsReserved(r, owner, volume);
+}
+
+void SetOwner(const Records& r, const std::string& project, Volume& volume) {
+  if (project == volume.project()) return;
+  volume.set_project(project);
+  volume.clear_admin_tags();
+  if (project.empty() || volume.snapshot() || !HasProjectRules(r)) return;
+  for (const Tag& tag : volume.tags()) volume.add_admin_tags(tag.name());
 }
 
 absl::Status FitOwnerToName(const Records& r, uint64_t size_bytes, Volume& volume) {
-  if (!volume.project().empty()) return CheckNameFitsOwner(r, volume);
-  volume.set_project(OwnerOfName(r, volume.name()));
+  if (!volume.project().empty()) {
+    return HasProjectRules(r) ? absl::OkStatus() : CheckNameFitsOwner(r, volume);
+  }
+  SetOwner(r, OwnerOfName(r, volume.name()), volume);
   Volume sized = volume;
   sized.set_size_bytes(size_bytes);
   return CheckQuotas(r, {&sized, 1});
+}
+
+void NoteWhoSetTags(const Records& r, const Tags& changes, Volume& volume) {
+  if (changes.empty() || volume.project().empty() || volume.snapshot() || !HasProjectRules(r))
+    return;
+  const auto before = volume.admin_tags();
+  volume.clear_admin_tags();
+  for (const Tag& tag : volume.tags()) {
+    if (HasTag(changes, tag.name()) ? r.project.empty()
+                                    : std::ranges::contains(before, tag.name())) {
+      volume.add_admin_tags(tag.name());
+    }
+  }
+}
+
+bool IsOfRestore(const Tags& tags) {
+  return HasTag(tags, "backup-job") || HasTag(tags, "backup-origin");
+}
+
+bool IsWorkOfRestore(const Volume& volume) {
+  return volume.name().starts_with(kWorkPrefix) && HasTag(volume.tags(), "backup-job");
+}
+
+bool IsOfBackups(const Volume& volume) {
+  return IsWorkOfRestore(volume) || (volume.snapshot() && IsOfSchedule(volume.tags()));
 }
 
 bool OwnsClient(const Records& r, std::string_view project, uint32_t client) {
@@ -101,32 +136,6 @@ bool MayUseTemplate(const Records& r, std::string_view project, uint32_t templat
   const Project* own = FindProject(r, project);
   return own != nullptr &&
          (own->template_ids().empty() || std::ranges::count(own->template_ids(), template_id) > 0);
-}
-
-// Sums wrap around, so a difference may be negative.
-void AddAmounts(const Volume& volume, int sign, ProjectAmounts& amounts) {
-  const auto times = static_cast<uint64_t>(sign);
-  amounts.set_objects(amounts.objects() + times);
-  if (volume.snapshot()) {
-    amounts.set_snapshot_bytes(amounts.snapshot_bytes() + times * volume.size_bytes());
-  } else {
-    amounts.set_volume_bytes(amounts.volume_bytes() + times * volume.size_bytes());
-  }
-}
-
-absl::Status CheckQuotas(const Records& r, std::span<const Volume> added,
-                         std::span<const Volume> removed) {
-  std::map<std::string, ProjectAmounts> growths;
-  for (const Volume& volume : added) AddAmounts(volume, 1, growths[volume.project()]);
-  for (const Volume& volume : removed) AddAmounts(volume, -1, growths[volume.project()]);
-  for (const auto& [name, growth] : growths) {
-    const Project* project = FindProject(r, name);
-    if (project == nullptr) continue;
-    for (const QuotaKind& kind : kQuotaKinds) {
-      SP_RETURN_IF_ERROR(CheckGrowth(*project, r.UseOf(name), growth, kind));
-    }
-  }
-  return absl::OkStatus();
 }
 
 Limits LimitsInForce(const Records& r, const Volume& volume) {

@@ -55,7 +55,14 @@ absl::StatusOr<Host> PlanNewRestrictedHost(const Records& r, const RestrictedJoi
         "{} or, if this is that host, use the token of '{command}'",
         {{remedy::Do::SET_OPTION, {"hostname", "NAME"}}, {"storpoolctl host $0 rekey", name}});
   }
-  if (!project.empty() && FindProject(r, project) == nullptr) return NoProject(project);
+  const Project* owner = FindProject(r, project);
+  if (!project.empty() && owner == nullptr) return NoProject(project);
+  if (owner != nullptr && owner->id() != request.claim().restriction().project_id()) {
+    return remedy::Advise(
+        absl::UnauthenticatedError("this token is of a former project named " + project),
+        "get another with '{command}'",
+        {{"storpoolctl cluster token restricted project $0", project}});
+  }
   SP_RETURN_IF_ERROR(CheckRackName(request.rack()));
   SP_RETURN_IF_ERROR(CheckSiteName(request.site()));
   SP_ASSIGN_OR_RETURN(const uint32_t client, ChooseHostId(r, /*former=*/0, /*has_disks=*/false));
@@ -78,6 +85,11 @@ absl::StatusOr<Host> PlanRekey(const Records& r, const JoinTokenRedeemRequest::R
   }
   Host host;
   if (const Host* known = FindHost(r, claim.host())) host = *known;
+  if (!host.has_restriction() && r.clients.Find(client)->since_version() > claim.issued_version()) {
+    return remedy::Advise(
+        absl::UnauthenticatedError("this token is of a former host named " + claim.host()),
+        "get another with '{command}'", {{"storpoolctl host $0 rekey", claim.host()}});
+  }
   host.set_name(claim.host());
   host.mutable_restriction()->set_client(client);
   return host;

@@ -5,6 +5,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/metadata/state/access/projects.h"
 #include "lib/metadata/state/access/restricted_hosts.h"
 #include "lib/metadata/state/access/security.h"
 #include "lib/metadata/state/attachments/attachments.h"
@@ -66,6 +67,11 @@ absl::Status Apply(Records& r, const ClientJoined& c, Outcome& out) {
   record.set_name(c.client().name());
   record.set_process(c.process());
   record.set_host(c.host());
+  if (known != nullptr && known->host() == c.host()) {
+    record.set_since_version(known->since_version());
+  } else if (HasProjectRules(r)) {
+    record.set_since_version(VersionNow(r));
+  }
   record.set_host_slot(c.host_slot());
   if (c.has_runner()) *record.mutable_runner() = c.runner();
   record.set_nbd_address(c.client().nbd_address());

@@ -189,6 +189,11 @@ void TakePlaceOf(Records& r, const Host& lost, const Host& host, Outcome& out) {
     update.set_soft_eject(is_kept ? Disk::SOFT_EJECT_OFF : Disk::SOFT_EJECT_ON);
     SP_CHECK(Apply(r, update, out).ok());
   }
+  for (auto [id, client] : std::map(r.clients.all())) {
+    if (client.host() != lost.name()) continue;
+    client.set_since_version(VersionNow(r));  // Tokens for the lost host are not for this one.
+    r.clients.Put(id, client);
+  }
   if (lost.name() == host.name()) return;
   const auto rename = [&](auto& collection) {
     for (auto [id, daemon] : std::map(collection.all())) {

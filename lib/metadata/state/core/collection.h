@@ -9,6 +9,7 @@
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -36,12 +37,22 @@ class AnyCollection {
   virtual bool IsValid(std::string_view key, std::string_view value) const = 0;
   virtual void PutEncoded(std::string_view key, std::string_view value) = 0;
   virtual void Clear() = 0;
+  // In memory alone. nullptr: there is no such record.
+  virtual void Reset(std::string_view key, const google::protobuf::Message* record) = 0;
+};
+
+// A record as it was before one Put or Erase.
+struct FormerState {
+  AnyCollection* collection = nullptr;
+  std::string key;                                    // as in the store
+  std::unique_ptr<google::protobuf::Message> record;  // nullptr: there was none
 };
 
 // What the collections of one state share.
 struct Collections {
   env::KeyValueBatch& batch;
-  std::vector<AnyCollection*> all = {};  // in order of construction
+  std::vector<AnyCollection*> all = {};        // in order of construction
+  std::vector<FormerState>* former = nullptr;  // while changes may be undone (tentative.h)
 
   // nullptr if the key is of none.
   AnyCollection* OfKey(std::string_view key) const {
@@ -61,7 +72,7 @@ class Collection final : public AnyCollection {
   using OnChange = std::function<void(Key key, const Record* before, const Record* now)>;
 
   Collection(std::string prefix, Collections& collections, OnChange on_change = nullptr)
-      : prefix_(std::move(prefix)), batch_(collections.batch), on_change_(std::move(on_change)) {
+      : prefix_(std::move(prefix)), shared_(collections), on_change_(std::move(on_change)) {
     collections.all.push_back(this);
   }
   Collection(const Collection&) = delete;
@@ -76,15 +87,19 @@ class Collection final : public AnyCollection {
 
   // Of a key that is there: iterators stay valid.
   void Put(Key key, Record record) {
-    batch_.Put(prefix_ + EncodeKey(key), record.SerializeAsString());
+    shared_.batch.Put(prefix_ + EncodeKey(key), record.SerializeAsString());
     Keep(key, std::move(record));
   }
   void Erase(Key key) {
-    const auto erased = records_.extract(key);
-    if (erased.empty()) return;
-    batch_.Delete(prefix_ + EncodeKey(key));
-    value_bytes_ -= erased.mapped().ByteSizeLong();
-    if (on_change_) on_change_(key, &erased.mapped(), nullptr);
+    if (!records_.contains(key)) return;
+    shared_.batch.Delete(prefix_ + EncodeKey(key));
+    Forget(key);
+  }
+  // Of a change to this collection.
+  Key KeyOf(std::string_view key) const {
+    Key decoded{};
+    SP_CHECK(DecodeKey(key.substr(prefix_.size()), decoded));
+    return decoded;
   }
   // Erases all records, and returns them.
   std::map<Key, Record> TakeAll() {
@@ -112,6 +127,9 @@ class Collection final : public AnyCollection {
   }
   void Clear() override {
     while (!records_.empty()) Erase(records_.rbegin()->first);
+  }
+  void Reset(std::string_view key, const google::protobuf::Message* record) override {
+    record == nullptr ? Forget(KeyOf(key)) : Keep(KeyOf(key), static_cast<const Record&>(*record));
   }
   absl::Status Load(const env::KeyValueStore& store) override {
     SP_CHECK(records_.empty());
@@ -141,10 +159,24 @@ class Collection final : public AnyCollection {
     value_bytes_ += record.ByteSizeLong() - it->second.ByteSizeLong();
     std::swap(it->second, record);
     if (on_change_) on_change_(key, added ? nullptr : &record, &it->second);
+    NoteFormer(key, added ? nullptr : &record);
+  }
+  void Forget(Key key) {
+    const auto erased = records_.extract(key);
+    value_bytes_ -= erased.mapped().ByteSizeLong();
+    if (on_change_) on_change_(key, &erased.mapped(), nullptr);
+    NoteFormer(key, &erased.mapped());
+  }
+  // Takes the record's content.
+  void NoteFormer(Key key, Record* record) {
+    if (shared_.former == nullptr) return;
+    shared_.former->push_back(
+        {this, prefix_ + EncodeKey(key),
+         record == nullptr ? nullptr : std::make_unique<Record>(std::move(*record))});
   }
 
   const std::string prefix_;
-  env::KeyValueBatch& batch_;
+  Collections& shared_;
   const OnChange on_change_;
   std::map<Key, Record> records_;
   uint64_t value_bytes_ = 0;

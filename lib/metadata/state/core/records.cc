@@ -10,8 +10,10 @@
 #include "lib/base/check.h"
 #include "lib/metadata/state/access/metadata_use.h"
 #include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/access/quotas.h"
 #include "lib/metadata/state/access/withdrawals.h"
 #include "lib/metadata/state/core/keys.h"
+#include "lib/metadata/state/core/tentative.h"
 #include "lib/metadata/state/core/versions.h"
 #include "lib/metadata/state/volumes/lines.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
@@ -25,7 +27,9 @@ using Kind = ChangeHistory::Kind;
 void Remember(Records& r, const ChangeHistory::Object& object, std::string name = {},
               std::string project = {}) {
   if (r.log_index == 0) return;
-  r.history.Changed(object, VersionNow(r), std::move(name), std::move(project));
+  OnceFinal(r, [&r, object, name = std::move(name), project = std::move(project)] {
+    r.history.Changed(object, VersionNow(r), name, project);
+  });
 }
 
 template <class Record>
@@ -38,6 +42,7 @@ void CountForProject(Records& r, const Volume& volume, int sign) {
   Records::ProjectUse& use = r.project_uses[volume.project()];
   AddAmounts(volume, sign, use.all);
   if (volume.deleted()) AddAmounts(volume, sign, use.deleted);
+  if (!volume.deleted() && IsOfBackups(volume)) AddAmounts(volume, sign, use.of_backups);
   if (use.all.objects() == 0) r.project_uses.erase(volume.project());
 }
 
@@ -78,7 +83,7 @@ void IndexVolume(Records& r, uint64_t id, const Volume* before, const Volume* no
   if (now != nullptr) CountForProject(r, *now, 1);
   // Its former project must forget it, and its new one learn of its attachments.
   if (before != nullptr && now != nullptr && before->project() != now->project()) {
-    r.history.Begin(VersionNow(r));
+    OnceFinal(r, [&r] { r.history.Begin(VersionNow(r)); });
   }
   // For watchers and all other indexes, a volume in the trash does not exist.
   if (before != nullptr && before->has_trash()) {
@@ -271,6 +276,7 @@ absl::Status Records::Load(const env::KeyValueStore& store) {
 
 void PutCluster(Records& r, const ClusterRecord& cluster) {
   NoteWithdrawal(r, 0, &r.cluster, &cluster);
+  if (r.tentative != nullptr) r.tentative->SaveCluster();
   r.cluster = cluster;
   r.batch.Put(kClusterKey, cluster.SerializeAsString());
 }

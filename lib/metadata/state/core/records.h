@@ -26,6 +26,8 @@ namespace storpool::metadata {
 
 inline constexpr size_t kUuidBytes = 16;  // of the cluster
 
+class Tentative;
+
 struct Records {
   using Pair = std::pair<uint64_t, uint64_t>;
 
@@ -37,6 +39,7 @@ struct Records {
   uint64_t log_index = 0;     // of the command being applied
   uint32_t table_chains = 0;  // of the command being applied
   std::string project;        // of the command being applied
+  Tentative* tentative = nullptr;  // while that command may be undone
 
   Collections collections{batch};  // Indexes rely on the order of those below.
 
@@ -96,6 +99,7 @@ struct Records {
   struct ProjectUse {
     ProjectAmounts all;  // with what is being made
     ProjectAmounts deleted;
+    ProjectAmounts of_backups;  // IsOfBackups, and not deleted
   };
   ProjectUse UseOf(const std::string& name) const;
   std::map<std::string, ProjectUse> project_uses;

@@ -2,6 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/state/core/keys.h"
+#include "lib/metadata/state/core/tentative.h"
 
 namespace storpool::metadata {
 
@@ -9,6 +10,7 @@ uint64_t VersionNow(const Records& r) { return r.cluster.version_base() + r.log_
 
 void Touch(Records& r, const std::string& section, Outcome& out) {
   out.events.sections.insert(section);
+  if (r.tentative != nullptr) r.tentative->SaveSection(section);
   r.sections[section] = VersionNow(r);
   r.batch.Put(kSectionPrefix + section, EncodeKey(VersionNow(r)));
 }
@@ -19,12 +21,14 @@ void TouchTable(Records& r, uint32_t table, Outcome& out) {
 
 void TouchAttachment(Records& r, uint64_t volume, uint64_t client, Outcome& out) {
   const std::string section = absl::StrCat("attachments/", client);
-  r.attachment_changes.OneChanged(client, volume, VersionOf(r, section), VersionNow(r));
+  OnceFinal(r, [&r, client, volume, before = VersionOf(r, section)] {
+    r.attachment_changes.OneChanged(client, volume, before, VersionNow(r));
+  });
   Touch(r, section, out);
 }
 
 void TouchAttachments(Records& r, uint64_t client, Outcome& out) {
-  r.attachment_changes.AllChanged(client);
+  OnceFinal(r, [&r, client] { r.attachment_changes.AllChanged(client); });
   Touch(r, absl::StrCat("attachments/", client), out);
 }
 

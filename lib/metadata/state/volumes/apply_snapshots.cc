@@ -8,7 +8,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
-#include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/access/quotas.h"
 #include "lib/metadata/state/attachments/attachments.h"
 #include "lib/metadata/state/attachments/sessions.h"
 #include "lib/metadata/state/chains/chains.h"

@@ -8,6 +8,7 @@
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/access/quotas.h"
 #include "lib/metadata/state/attachments/attachments.h"
 #include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/commands.h"
@@ -103,6 +104,7 @@ absl::Status Apply(Records& r, const UpdateVolume& c, Outcome& out) {
   }
   SP_RETURN_IF_ERROR(CheckTags(update.tags(), ClusterLevel(r)));
   MergeTags(update.tags(), volume);
+  NoteWhoSetTags(r, update.tags(), volume);
   SP_RETURN_IF_ERROR(CheckTagCount(volume));
   SP_RETURN_IF_ERROR(UpdateSnapshotParts(update, volume));
   if (update.has_delete_at_seconds()) volume.set_lifetime_end_seconds(c.lifetime_end_seconds());

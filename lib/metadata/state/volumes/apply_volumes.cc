@@ -3,8 +3,10 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/access/quotas.h"
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/core/find_by_name.h"
 #include "lib/metadata/state/core/versions.h"
@@ -28,7 +30,13 @@ absl::Status CloneOfVolume(Records& r, const CreateVolume& c, Outcome& out) {
   if (!plan.ok()) return plan.status();
   Volume& snapshot = *plan->mutable_snapshots(0)->mutable_snapshot();
   snapshot.set_transient(true);
-  snapshot.set_project(OwnerOfNew(r, c.create().name()));
+  SP_ASSIGN_OR_RETURN(*snapshot.mutable_project(),
+                      OwnerOfNew(r, c.create().name(), c.create().project()));
+  Volume clone;
+  clone.set_project(snapshot.project());
+  MergeTags(c.create().tags(), clone);
+  NoteWhoSetTags(r, c.create().tags(), clone);
+  *snapshot.mutable_admin_tags() = clone.admin_tags();
   *plan->mutable_clone() = c;
   if (c.create().name() == snapshot.name() && !snapshot.name().empty()) {
     return InvalidParam(absl::StrCat("a clone cannot be named ", snapshot.name()));

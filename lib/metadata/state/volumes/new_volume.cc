@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/metadata/state/access/projects.h"
 #include "lib/metadata/state/chains/chain_tables.h"
@@ -67,9 +68,6 @@ absl::StatusOr<NewVolume> PlanVolume(const Records& r, const CreateVolume& c,
   const Template* t = r.templates.Find(plan.volume.template_id());
   Volume& volume = plan.volume;
   volume.set_name(create.name());
-  // A clone of a volume is made by a later command, so its transient snapshot keeps the project.
-  const bool is_based_on = parent != nullptr && !create.base_on().empty();
-  volume.set_project(is_based_on ? parent->project() : OwnerOfNew(r, create.name()));
   volume.set_size_bytes(create.size_bytes());
   if (volume.size_bytes() == 0) {
     // A parent that is named gives its size; that of a template may be smaller than its volumes.
@@ -89,6 +87,14 @@ absl::StatusOr<NewVolume> PlanVolume(const Records& r, const CreateVolume& c,
   if (IsLimited(limits)) *volume.mutable_limits() = limits;
   MergeTags(create.tags(), volume);
   SP_RETURN_IF_ERROR(CheckTagCount(volume));
+  if (parent != nullptr && !create.base_on().empty()) {
+    // A later command may make this clone, so its transient snapshot keeps what the caller implies.
+    volume.set_project(parent->project());
+    *volume.mutable_admin_tags() = parent->admin_tags();
+  } else {
+    SP_ASSIGN_OR_RETURN(*volume.mutable_project(), OwnerOfNew(r, create.name(), create.project()));
+    NoteWhoSetTags(r, create.tags(), volume);
+  }
   if (parent == nullptr) return plan;
   if (volume.size_bytes() < parent->size_bytes()) {
     return Because(

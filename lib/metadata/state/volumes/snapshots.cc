@@ -9,9 +9,11 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/access/quotas.h"
 #include "lib/metadata/state/attachments/attachments.h"
 #include "lib/metadata/state/chains/chains.h"
 #include "lib/metadata/state/cluster_level.h"
@@ -85,7 +87,8 @@ absl::StatusOr<OperationRecord> PlanSnapshots(const Records& r, const CreateSnap
     one.set_volume(volume->id());
     Volume& snapshot = *one.mutable_snapshot() =
         NewSnapshot(r, *volume, id++, wanted.name(), c.now_seconds());
-    snapshot.set_project(OwnerOfNew(r, snapshot.name()));
+    SP_ASSIGN_OR_RETURN(*snapshot.mutable_project(),
+                        OwnerOfNew(r, snapshot.name(), wanted.project()));
     SP_RETURN_IF_ERROR(CheckVolumeName(r, snapshot.name(), true));
     if (!snapshot.name().empty() && !names.insert(snapshot.name()).second) {
       return InvalidParam(absl::StrCat("two snapshots cannot both be ", snapshot.name()));

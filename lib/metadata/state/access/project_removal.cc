@@ -1,0 +1,174 @@
+#include "lib/metadata/state/access/project_removal.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/core/versions.h"
+#include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/iscsi/iscsi.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
+#include "lib/remedy/refusal.h"
+
+namespace storpool::metadata {
+namespace {
+
+// Of the lines of a refusal, so that gRPC passes all of it on.
+constexpr size_t kListedBytesMax = 1000;
+
+// Nobody can delete these snapshots: they stay while a clone needs them.
+bool GoesWithItsClones(const Volume& volume) {
+  return volume.snapshot() && (volume.deleted() || volume.transient());
+}
+
+class Remainder {
+ public:
+  Remainder(const Records& r, const std::string& project) : r_(r), project_(project) {
+    for (const auto& [key, record] : r.tokens.all()) {
+      const std::string& name = record.token().name();
+      if (record.token().project() != project) continue;
+      AddObject("token " + name, {"storpoolctl token $0 delete $0", name});
+    }
+    std::vector<const Volume*> volumes;
+    for (const auto& [id, volume] : r.volumes.all()) {
+      if (volume.project() == project) volumes.push_back(&volume);
+    }
+    // Parents first, because a bound one goes with its last child.
+    std::ranges::sort(volumes, {}, [](const Volume* one) {
+      return std::tuple(!one->snapshot(), one->lineage(), one->layer());
+    });
+    for (const Volume* volume : volumes) AddVolume(*volume);
+    for (const auto& [key, host] : r.hosts.all()) {
+      if (host.project() == project) AddToTakeOut("host", host.name());
+    }
+    for (const IscsiInitiator& initiator : IscsiOf(r).initiators()) {
+      if (initiator.project() == project) AddToTakeOut("initiator", initiator.name());
+    }
+  }
+
+  absl::Status Refusal() const {
+    if (objects_ == 0) return absl::OkStatus();
+    absl::Status refusal = Busy(absl::StrCat(
+        "project ", project_, " still has ", objects_, objects_ == 1 ? " object" : " objects",
+        is_cut_ ? "; repeat this command to see those after the first ones" : "",
+        deletes_data_
+            ? "; to keep a volume or snapshot, rename it without the prefix and remove it "
+              "from the project instead of deleting it"
+            : ""));
+    for (const remedy::Remedy& line : lines_) refusal = remedy::Advise(refusal, line, "\n  ");
+    return refusal;
+  }
+
+ private:
+  void AddLine(const std::string& subject, const remedy::Step& step) {
+    if (is_cut_) return;
+    remedy::Remedy line = remedy::Make(subject + ": run '{command}'", {step});
+    listed_bytes_ += line.text().size();
+    is_cut_ = listed_bytes_ > kListedBytesMax && !lines_.empty();
+    if (!is_cut_) lines_.push_back(std::move(line));
+  }
+  void AddObject(const std::string& subject, const remedy::Step& step) {
+    ++objects_;
+    AddLine(subject, step);
+  }
+  void AddToTakeOut(const char* kind, const std::string& name) {
+    AddObject(absl::StrCat(kind, " ", name),
+              {"storpoolctl project $0 remove $1 $2", project_, kind, name});
+  }
+
+  void AddVolume(const Volume& volume) {
+    const char* kind = volume.snapshot() ? "snapshot" : "volume";
+    const std::string name = NameOf(volume);
+    if (GoesWithItsClones(volume)) return;
+    if (volume.has_trash()) {
+      deletes_data_ = true;
+      return AddObject(absl::StrCat("volume ", volume.name(), " in the trash"),
+                       {"storpoolctl trash purge $0", "~" + volume.global_id()});
+    }
+    if (IsWorkOfRestore(volume)) return AddToTakeOut(kind, name);  // Its job would make another.
+    deletes_data_ = true;
+    if (!is_cut_) AddWhatBlocksDeletion(volume, kind, name);
+    AddObject(Called(volume),
+              volume.snapshot() ? remedy::Step("storpoolctl snapshot $0 delete $0", name)
+                                : remedy::Step("storpoolctl volume $0 delete $0 skipTrash", name));
+  }
+
+  void AddWhatBlocksDeletion(const Volume& volume, const char* kind, const std::string& name) {
+    for (const NamedExport& one : ExportsOf(IscsiOf(r_))) {
+      if (one.volume != volume.id()) continue;
+      AddLine(Called(volume) + " is exported",
+              {"storpoolctl iscsi config unexport initiator $0 portalGroup $1 volume $2",
+               one.initiator, one.portal_group, name});
+    }
+    if (!CheckNoTarget(r_, volume).ok()) {
+      AddLine(Called(volume) + " is a target", {"storpoolctl iscsi config target delete $0", name});
+    }
+    const auto attached = r_.attachments.all().lower_bound({volume.id(), 0});
+    if (attached != r_.attachments.all().lower_bound({volume.id() + 1, 0})) {
+      AddLine(Called(volume) + " is attached",
+              {"storpoolctl detach $0 $1 all force yes", kind, name});
+    }
+    for (const auto& [id, t] : r_.templates.all()) {
+      if (t.parent() != volume.id()) continue;
+      AddLine(Called(volume) + " is a template's parent",
+              {"storpoolctl template $0 update parent -", t.name()});
+    }
+  }
+
+  const Records& r_;
+  const std::string& project_;
+  std::vector<remedy::Remedy> lines_;
+  size_t objects_ = 0, listed_bytes_ = 0;
+  bool is_cut_ = false, deletes_data_ = false;
+};
+
+// What is left has the administrator as its owner.
+void ForgetProject(Records& r, const std::string& name) {
+  for (const auto& [id, volume] : r.volumes.all()) {
+    if (volume.project() != name) continue;
+    Volume left = volume;
+    left.clear_project();
+    r.volumes.Put(id, std::move(left));
+  }
+  for (auto [key, record] : std::map(r.forgotten.all())) {
+    if (record.volume().project() != name) continue;
+    record.mutable_volume()->clear_project();
+    r.forgotten.Put(key, std::move(record));
+  }
+  if (const auto own = r.metadata_use.requests.find(name); own != r.metadata_use.requests.end()) {
+    for (const uint64_t version : std::set(own->second.versions)) r.requests.Erase(version);
+  }
+  r.history.Begin(VersionNow(r));  // It has the names of the project's deleted volumes.
+}
+
+}  // namespace
+
+absl::Status DeleteProject(Records& r, const std::string& name, Outcome& out) {
+  const auto known = r.project_names.find(name);
+  if (known == r.project_names.end()) return NoProject(name);
+  SP_RETURN_IF_ERROR(Remainder(r, name).Refusal());
+  for (const auto& [id, operation] : r.operations.all()) {
+    for (const auto& one : operation.snapshots()) {
+      if (one.snapshot().project() != name) continue;
+      return BusyForNow(absl::StrCat(Called(one.snapshot()), " is being created; try again"));
+    }
+  }
+  for (const auto& [id, volume] : r.volumes.all()) {
+    if (volume.project() != name || HasProjectRules(r)) continue;
+    return remedy::Advise(
+        Busy(absl::StrCat("project ", name, " still has ", Called(volume),
+                          ", which stays while a clone needs it or a disk has not yet freed it")),
+        "delete its clones, or run '{command}'", {"storpoolctl metadata level raise"});
+  }
+  if (HasProjectRules(r)) ForgetProject(r, name);
+  r.projects.Erase(known->second);
+  BumpGeneration(r, out);
+  return absl::OkStatus();
+}
+
+}  // namespace storpool::metadata

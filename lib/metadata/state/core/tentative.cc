@@ -1,0 +1,49 @@
+#include "lib/metadata/state/core/tentative.h"
+
+#include <ranges>
+#include <utility>
+
+#include "lib/base/check.h"
+#include "lib/metadata/state/core/versions.h"
+
+namespace storpool::metadata {
+
+Tentative::Tentative(Records& r)
+    : r_(r), batch_size_(r.batch.changes().size()), withdrawn_version_(r.withdrawn_version) {
+  SP_CHECK(r.tentative == nullptr);
+  r.tentative = this;
+  r.collections.former = &changes_;
+}
+
+Tentative::~Tentative() {
+  if (r_.tentative != this) return;
+  r_.tentative = nullptr;
+  r_.collections.former = nullptr;
+  for (const auto& note : notes_) note();
+}
+
+// In reverse order, so that each index sees only states that it has seen before.
+void Tentative::Undo() {
+  r_.collections.former = nullptr;
+  for (const FormerState& former : changes_ | std::views::reverse) {
+    former.collection->Reset(former.key, former.record.get());
+  }
+  if (cluster_) r_.cluster = *std::move(cluster_);
+  for (const auto& [name, version] : sections_) {
+    r_.sections[name] = version;
+    if (version == 0) r_.sections.erase(name);
+  }
+  r_.withdrawn_version = withdrawn_version_;
+  r_.batch.Truncate(batch_size_);
+  r_.tentative = nullptr;
+}
+
+void Tentative::SaveCluster() {
+  if (!cluster_) cluster_ = r_.cluster;
+}
+
+void Tentative::SaveSection(const std::string& name) {
+  sections_.try_emplace(name, VersionOf(r_, name));
+}
+
+}  // namespace storpool::metadata
