@@ -176,11 +176,9 @@ Attachment Admin::Describe(const metadata::AttachmentRecord& record,
 }
 
 void Admin::Call(const AttachListRequest& request, Done<AttachListAnswer> done) {
-  absl::StatusOr<Volume> volume;
-  if (!request.volume().empty()) {
-    volume = Find(request.volume(), std::nullopt);
-    if (!volume.ok()) return done(volume.status());
-  }
+  const absl::StatusOr<Volume> volume =
+      request.volume().empty() ? Volume() : Find(request.volume(), std::nullopt);
+  if (!volume.ok()) return done(volume.status());
   const absl::StatusOr<Key> last = ReadPage(request.page());
   if (!last.ok()) return done(last.status());
   const std::string& project = done.caller().project();

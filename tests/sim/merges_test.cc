@@ -146,6 +146,24 @@ TEST_F(MergesTest, TheGovernorShowsAndLimitsAMerge) {
   EXPECT_EQ(DepthOf("db"), 0u);
 }
 
+TEST_F(MergesTest, AMergeLeavesAClientThatStandsStill) {
+  CreateLarge("db");
+  LimitCopies(1 << 20);
+  Delete("db-monday");
+  const auto client = [&] {
+    return scene_.state().merges().empty() ? 0 : scene_.state().merges().begin()->second.client();
+  };
+  ASSERT_TRUE(scene_.Await([&] { return client() != 0; }));
+  SimClient& busy = client() == RecoveryScene::kClient ? scene_.cluster().more_clients().front()
+                                                       : scene_.cluster().client();
+  busy.StandStill(true);
+  LimitCopies(1 << 30);
+  EXPECT_TRUE(scene_.Await([&] { return DepthOf("db") == 0; }));
+  busy.StandStill(false);
+  scene_.Run(5);
+  EXPECT_EQ(StoredBlocks(), 16 * 256u);
+}
+
 TEST_F(MergesTest, NoCloneIsRefusedHoweverFastTheyCome) {
   CreateFull("image0");
   Freeze("image0");

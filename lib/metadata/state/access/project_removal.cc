@@ -20,6 +20,7 @@ namespace {
 
 // Of the lines of a refusal, so that gRPC passes all of it on.
 constexpr size_t kListedBytesMax = 1000;
+constexpr char kRun[] = ": run '{command}'";
 
 // Nobody can delete these snapshots: they stay while a clone needs them.
 bool GoesWithItsClones(const Volume& volume) {
@@ -32,7 +33,7 @@ class Remainder {
     for (const auto& [key, record] : r.tokens.all()) {
       const std::string& name = record.token().name();
       if (record.token().project() != project) continue;
-      AddObject("token " + name, {"storpoolctl token $0 delete $0", name});
+      AddObject(remedy::Make("token " + name + kRun, {{"storpoolctl token $0 delete $0", name}}));
     }
     std::vector<const Volume*> volumes;
     for (const auto& [id, volume] : r.volumes.all()) {
@@ -65,20 +66,19 @@ class Remainder {
   }
 
  private:
-  void AddLine(const std::string& subject, const remedy::Step& step) {
+  void AddLine(remedy::Remedy line) {
     if (is_cut_) return;
-    remedy::Remedy line = remedy::Make(subject + ": run '{command}'", {step});
     listed_bytes_ += line.text().size();
     is_cut_ = listed_bytes_ > kListedBytesMax && !lines_.empty();
     if (!is_cut_) lines_.push_back(std::move(line));
   }
-  void AddObject(const std::string& subject, const remedy::Step& step) {
+  void AddObject(remedy::Remedy line) {
     ++objects_;
-    AddLine(subject, step);
+    AddLine(std::move(line));
   }
   void AddToTakeOut(const char* kind, const std::string& name) {
-    AddObject(absl::StrCat(kind, " ", name),
-              {"storpoolctl project $0 remove $1 $2", project_, kind, name});
+    AddObject(remedy::Make(absl::StrCat(kind, " ", name, kRun),
+                           {{"storpoolctl project $0 remove $1 $2", project_, kind, name}}));
   }
 
   void AddVolume(const Volume& volume) {
@@ -87,36 +87,41 @@ class Remainder {
     if (GoesWithItsClones(volume)) return;
     if (volume.has_trash()) {
       deletes_data_ = true;
-      return AddObject(absl::StrCat("volume ", volume.name(), " in the trash"),
-                       {"storpoolctl trash purge $0", "~" + volume.global_id()});
+      return AddObject(remedy::Make(absl::StrCat("volume ", volume.name(), " in the trash", kRun),
+                                    {{"storpoolctl trash purge $0", "~" + volume.global_id()}}));
     }
     if (IsWorkOfRestore(volume)) return AddToTakeOut(kind, name);  // Its job would make another.
     deletes_data_ = true;
     if (!is_cut_) AddWhatBlocksDeletion(volume, kind, name);
-    AddObject(Called(volume),
-              volume.snapshot() ? remedy::Step("storpoolctl snapshot $0 delete $0", name)
-                                : remedy::Step("storpoolctl volume $0 delete $0 skipTrash", name));
+    if (volume.snapshot()) {
+      AddObject(remedy::Make(Called(volume) + kRun, {{"storpoolctl snapshot $0 delete $0", name}}));
+    } else {
+      AddObject(remedy::Make(Called(volume) + kRun,
+                             {{"storpoolctl volume $0 delete $0 skipTrash", name}}));
+    }
   }
 
   void AddWhatBlocksDeletion(const Volume& volume, const char* kind, const std::string& name) {
     for (const NamedExport& one : ExportsOf(IscsiOf(r_))) {
       if (one.volume != volume.id()) continue;
-      AddLine(Called(volume) + " is exported",
-              {"storpoolctl iscsi config unexport initiator $0 portalGroup $1 volume $2",
-               one.initiator, one.portal_group, name});
+      AddLine(
+          remedy::Make(Called(volume) + " is exported" + kRun,
+                       {{"storpoolctl iscsi config unexport initiator $0 portalGroup $1 volume $2",
+                         one.initiator, one.portal_group, name}}));
     }
     if (!CheckNoTarget(r_, volume).ok()) {
-      AddLine(Called(volume) + " is a target", {"storpoolctl iscsi config target delete $0", name});
+      AddLine(remedy::Make(Called(volume) + " is a target" + kRun,
+                           {{"storpoolctl iscsi config target delete $0", name}}));
     }
     const auto attached = r_.attachments.all().lower_bound({volume.id(), 0});
     if (attached != r_.attachments.all().lower_bound({volume.id() + 1, 0})) {
-      AddLine(Called(volume) + " is attached",
-              {"storpoolctl detach $0 $1 all force yes", kind, name});
+      AddLine(remedy::Make(Called(volume) + " is attached" + kRun,
+                           {{"storpoolctl detach $0 $1 all force yes", kind, name}}));
     }
     for (const auto& [id, t] : r_.templates.all()) {
       if (t.parent() != volume.id()) continue;
-      AddLine(Called(volume) + " is a template's parent",
-              {"storpoolctl template $0 update parent -", t.name()});
+      AddLine(remedy::Make(Called(volume) + " is a template's parent" + kRun,
+                           {{"storpoolctl template $0 update parent -", t.name()}}));
     }
   }
 
