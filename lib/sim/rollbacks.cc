@@ -35,6 +35,7 @@ void Rollbacks::UseBackups() {
 absl::Status Rollbacks::RunFor(Duration time, const OtherFaults& faults) {
   end_rotations_ = faults.end_rotations;
   const Duration part = time / (kRollbacksPerRun + 1);
+  backup_ = cluster_.metadata().Backup();
   SP_RETURN_IF_ERROR(ChangeTokens());
   for (int round = 0; round < kRollbacksPerRun; ++round) {
     const Duration before_image = part * static_cast<int>(random_.Below(100)) / 100;
@@ -64,7 +65,8 @@ void Rollbacks::Look() {
 void Rollbacks::TakeImages() {
   cluster_.site().log.Add("rollbacks", "takes images");
   cluster_.metadata().TakeImage();
-  backup_ = cluster_.metadata().Backup();
+  // Only a running daemon makes backups: after a power loss its store is behind its log.
+  if (cluster_.metadata().ready()) backup_ = cluster_.metadata().Backup();
   node_image_ = node_.disks();
   is_image_given_up_ = false;
 }
