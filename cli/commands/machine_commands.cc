@@ -81,6 +81,7 @@ void AddWitness(const HostListAnswer& hosts, Surroundings& around) {
 
 // Clients are not called: their addresses are for their own guests.
 absl::Status AddCluster(Session& session, Surroundings& around) {
+  if (absl::Status sees = CheckSeesCluster(session); !sees.ok()) return sees;
   const absl::StatusOr<ServiceListAnswer> services = session.admin.Call(ServiceListRequest());
   if (!services.ok()) return services.status();
   // A project's token may not list them.

@@ -1,17 +1,21 @@
 // Commands about projects, and the overview that a project's token gets in place of the cluster's.
 #include "lib/metadata/state/access/projects.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/admin.h"
 #include "lib/api/roles.h"
+#include "lib/backup/state/jobs.h"
 #include "lib/health/project_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/access/metadata_budget.h"
 #include "lib/metadata/state/access/metadata_use.h"
+#include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/iscsi/iscsi.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::api {
 namespace {
@@ -37,6 +41,32 @@ ProjectInfo InfoOfProject(const metadata::Records& r, const Project& project) {
     if (initiator.project() == project.name()) info.add_initiators(initiator.name());
   }
   return info;
+}
+
+// They would fail, and a restore would make its volume again.
+absl::Status CheckNoBackupJobs(const metadata::State& state, const Project& project) {
+  constexpr int kJobsListedMax = 10;
+  const auto* bucket = state.FindBucket(backup::kStateBucket);
+  if (bucket == nullptr) return absl::OkStatus();
+  const auto has_its_snapshot = [&](const BackupJob::Item& item) {
+    const absl::StatusOr<Volume> snapshot =
+        state.FindVolume("~" + backup::SnapshotIdOf(item.backup()));
+    return snapshot.ok() && snapshot->project() == project.name();
+  };
+  absl::Status refusal = metadata::Busy(absl::StrCat(
+      "project ", project.name(), " still has backup jobs; let them end, or cancel them"));
+  int jobs = 0;
+  for (const auto& [id, job] : backup::DecodeState(bucket->values(), bucket->version()).jobs) {
+    const bool restores = job.project() == project.name() && job.project_id() == project.id();
+    const bool uploads =
+        backup::IsUpload(job) && std::ranges::any_of(job.items(), has_its_snapshot);
+    if (job.state() == BackupJob::DONE || !(restores || uploads) || ++jobs > kJobsListedMax)
+      continue;
+    refusal = remedy::Advise(
+        refusal, absl::StrCat(restores ? "restore " : "backup ", id, ": run '{command}'"),
+        {{"storpoolctl backup job $0 cancel", id}}, "\n  ");
+  }
+  return jobs == 0 ? absl::OkStatus() : refusal;
 }
 
 }  // namespace
@@ -83,6 +113,10 @@ void Admin::Call(const ProjectUpdateRequest& request, Done<ChangeAnswer> done) {
 }
 
 void Admin::Call(const ProjectDeleteRequest& request, Done<ChangeAnswer> done) {
+  if (const Project* project = metadata::FindProject(state(), request.name())) {
+    if (const absl::Status idle = CheckNoBackupJobs(state(), *project); !idle.ok())
+      return done(idle);
+  }
   metadata::Command command;
   *command.mutable_change_project()->mutable_remove() = request;
   Change(std::move(command), std::move(done));

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "lib/backup/state/tags.h"
 #include "lib/base/size.h"
 #include "lib/health/findings.h"
 #include "lib/metadata/state/access/metadata_use.h"
@@ -61,16 +62,20 @@ void AddUncounted(const metadata::Records& r, Findings& findings) {
   };
   std::map<std::string, Left> by_project;
   for (const auto& [id, snapshot] : r.volumes.all()) {
-    if (!snapshot.project().empty() || snapshot.deleted() || !metadata::IsOfBackups(snapshot) ||
-        !snapshot.snapshot() || r.volumes.contains(snapshot.on_volume())) {
+    if (!snapshot.project().empty() || snapshot.deleted() ||
+        !metadata::IsOfSchedule(snapshot.tags()) || !snapshot.snapshot() ||
+        r.volumes.contains(snapshot.on_volume())) {
       continue;
     }
-    const Project* project = metadata::FindProject(
-        r, metadata::OwnerOfName(r, snapshot.name().substr(0, snapshot.name().find('@'))));
+    // Below feature level 6, only its name tells.
+    const std::string tag = backup::TagValue(snapshot.tags(), backup::kUncountedTag);
+    const std::string volume = snapshot.name().substr(0, snapshot.name().find('@'));
+    const Project* project =
+        metadata::FindProject(r, tag.empty() ? metadata::OwnerOfName(r, volume) : tag);
     if (project == nullptr || id < project->id()) continue;
     Left& left = by_project[project->name()];
     metadata::AddAmounts(snapshot, 1, left.amounts);
-    if (left.oldest.empty()) left.oldest = snapshot.name();
+    if (left.oldest.empty()) left.oldest = metadata::NameOf(snapshot);
   }
   for (const auto& [name, left] : by_project) {
     if (!metadata::ExceedsQuota(*metadata::FindProject(r, name), left.amounts)) continue;

@@ -74,10 +74,11 @@ TEST_F(BackupProjectsTest, TheSnapshotOfAScheduledUploadCounts) {
 TEST_F(BackupProjectsTest, SnapshotsThatCountForNobodyAreFoundAndGoToNoLaterProject) {
   Do<ProjectCreateRequest>(site_, "name: 'p' settings { snapshot_bytes: 4096 }");
   site_.Create("p-admin", 4096, {{"vc-policy", "often"}});
+  Do<VolumeUpdateRequest>(site_, "name: 'p-admin' rename: 'plain'");
   SetSchedule(2, /*location=*/"");
   Pass(site_, 2);
   EXPECT_THAT(FindingKinds(), Not(Contains("project-uncounted")));
-  Do<VolumeDeleteRequest>(site_, "name: 'p-admin'");
+  Do<VolumeDeleteRequest>(site_, "name: 'plain'");
   EXPECT_THAT(FindingKinds(), Contains("project-uncounted"));
   Do<ProjectDeleteRequest>(site_, "name: 'p'");
   Do<ProjectCreateRequest>(site_, "name: 'p' adopt: true settings { snapshot_bytes: 4096 }");
@@ -99,6 +100,52 @@ TEST_F(BackupProjectsTest, ARestoreCountsFromItsBeginningAndIsNotRefused) {
   EXPECT_EQ(InfoOf(site_, "p").used().volume_bytes(), kBytes);
   EXPECT_EQ(InfoOf(site_, "p").used().snapshot_bytes(), kBytes);
   EXPECT_EQ(InfoOf(site_, "p").of_backups().objects(), 0u);
+}
+
+TEST_F(BackupProjectsTest, ARestoreHoldsUpTheDeletionOfItsProjectAndServesNoLaterOne) {
+  Do<ProjectCreateRequest>(site_, "name: 'p'");
+  const BackupJob job = site_.Submit(backup::JobKind::RESTORE, {}, BackUp(site_), "p-a");
+  EXPECT_THAT(site_.admin().Call(Parsed<ProjectDeleteRequest>("name: 'p'")).status().ToString(),
+              HasSubstr(absl::StrCat("run 'storpoolctl backup job ", job.id(), " cancel'")));
+  // As if the job had been created while the deletion was under way.
+  const auto remove = Parsed<metadata::Command>("change_project { remove { name: 'p' } }");
+  ASSERT_EQ(site_.cluster().metadata().Do(remove).status(), absl::OkStatus());
+  Do<ProjectCreateRequest>(site_, "name: 'p'");
+  site_.Work();
+  EXPECT_THAT(site_.JobNow(job).error(), HasSubstr("has been deleted since"));
+  EXPECT_EQ(InfoOf(site_, "p").used().objects(), 0u);
+}
+
+TEST_F(BackupProjectsTest, TheSnapshotsOfBackupsDoNotFollowTheirVolumeToAnotherProject) {
+  Do<ProjectCreateRequest>(site_, "name: 'p'");
+  Do<ProjectCreateRequest>(site_, "name: 'q'");
+  BackUp(site_);
+  Do<ProjectAssignRequest>(site_, "project: 'p' volume: 'a'");
+  // The bridge has listed the volume while it was q's.
+  Do<SnapshotCreateRequest>(
+      site_,
+      "volumes { volume: 'a' project: 'q' } tags { name: 'backup-schedule' value: 'often' }");
+  EXPECT_EQ(InfoOf(site_, "p").used().objects(), 1u);
+  EXPECT_EQ(InfoOf(site_, "q").used().objects(), 0u);
+}
+
+TEST_F(BackupProjectsTest, AFailoverLeavesOutTheVolumesOfADeletedProject) {
+  for (const std::string name : {"p", "q"}) {
+    Do<ProjectCreateRequest>(site_, "name: '" + name + "'");
+    site_.Create(name + "-db", kBytes);
+    BackUp(site_, name + "-db");
+    Do<VolumeDeleteRequest>(site_, "name: '" + name + "-db'");
+  }
+  Do<ProjectDeleteRequest>(site_, "name: 'p'");
+  Pass(site_);
+  BackupSite second(2, "bbbbbbbb-2", target_.objects());
+  target_.Connect(second, {});
+  EXPECT_THAT(Try(second, "kind: FAIL_OVER"), HasSubstr("p-db is left out"));
+  EXPECT_TRUE(second.admin().Find("q-db").ok());
+  EXPECT_THAT(Try(second, "kind: FAIL_OVER volumes: 'p-db'"),
+              HasSubstr("project that was deleted"));
+  EXPECT_FALSE(second.admin().Find("p-db").ok());
+  Run(second, "kind: FAIL_OVER volumes: 'p-db' force: true");
 }
 
 TEST_F(BackupProjectsTest, NoPrefixCatchesTheNamesOfRestoresAndReplicas) {

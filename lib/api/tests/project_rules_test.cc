@@ -149,6 +149,16 @@ TEST(ProjectRulesTest, AProjectCannotEnrollAVolumeWhoseSnapshotWouldNotFit) {
   t.Must("VolumeUpdate", "name: 'acme-b' " + tag);
 }
 
+TEST(ProjectRulesTest, ATransientSnapshotChangesItsOwnerWithItsClone) {
+  Tenants t;
+  t.Must("VolumeCreate", NewVolume("a"));
+  t.Must("VolumeCreate", "name: 'b' base_on: 'a'");
+  t.Must("ProjectAssign", "project: 'acme' volume: 'a'");
+  t.Must("ProjectAssign", "project: 'other' volume: 'b'");
+  EXPECT_EQ(t.cluster.state().records().UseOf("acme").all.objects(), 1u);
+  EXPECT_EQ(t.cluster.state().records().UseOf("other").all.objects(), 2u);
+}
+
 TEST(ProjectRulesTest, ACloneOfAnAttachedVolumeKnowsWhoSetItsTags) {
   Tenants t;
   t.Must("VolumeCreate", NewVolume("acme-a"));

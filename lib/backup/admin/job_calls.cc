@@ -9,6 +9,7 @@
 #include "lib/backup/admin/calls.h"
 #include "lib/backup/admin/steps.h"
 #include "lib/backup/state/jobs.h"
+#include "lib/backup/state/owners.h"
 #include "lib/base/check.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/model/names.h"
@@ -144,6 +145,23 @@ void StoreFailBack(const JobSteps& steps, const BackupJob& job) {
   });
 }
 
+void StoreRestore(const JobSteps& steps, const BackupJob& job) {
+  steps.Ask(ProjectListRequest(), [steps, job = job](const ProjectListAnswer& all) mutable {
+    const VolumeCreateRequest& target = job.request().target();
+    Project owner = ProjectOfName(all, target.name()).project();
+    for (const ProjectInfo& one : all.projects()) {
+      if (owner.name().empty() && one.project().name() == target.project()) owner = one.project();
+    }
+    if (!target.project().empty() && target.project() != owner.name()) {
+      return steps.fail(metadata::InvalidParam(absl::StrCat(
+          "project ", target.project(), " does not exist, or the name is of another project")));
+    }
+    job.set_project(owner.name());
+    job.set_project_id(owner.id());
+    StoreJob(steps, job);
+  });
+}
+
 // What the marks need is stored apart from the job and the volumes, which may be gone by then.
 void StoreSendBack(const JobSteps& steps, const BackupJob& job, const Sends& sends) {
   if (std::ssize(sends) == job.items_size()) return StoreJob(steps, job, sends);
@@ -169,6 +187,7 @@ void PrepareJob(const JobSteps& steps, BackupJob job, uint32_t branch) {
   }
   if (request.kind() != JobKind::BACKUP && request.kind() != JobKind::SEND_BACK) {
     job.mutable_request()->clear_snapshot();
+    if (request.kind() == JobKind::RESTORE) return StoreRestore(steps, job);
     return request.kind() == JobKind::FAIL_BACK ? StoreFailBack(steps, job) : StoreJob(steps, job);
   }
   // The snapshots are taken now, because the caller may delete the volumes next.

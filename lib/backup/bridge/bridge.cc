@@ -200,6 +200,7 @@ absl::Status Bridge::KeepUp() {
     if (location.record().paused()) continue;
     status.Update(KeepSendMarks(cluster_, location, inventory));
     status.Update(TidyRepository(cluster_, location, inventory));
+    status.Update(MarkFormerProjects(cluster_, location, inventory));
   }
   const absl::Status published = catalog_.Publish(locations_, inventory.volumes);
   if (!cluster_.leads()) return absl::OkStatus();

@@ -122,14 +122,10 @@ absl::StatusOr<bool> Cluster::TakesOwners() {
   return answer.level() >= kOwnersLevel;
 }
 
-absl::StatusOr<ProjectInfo> Cluster::ProjectOfName(const std::string& name) {
-  const absl::StatusOr<ProjectListAnswer> all = Call(ProjectListRequest());
-  if (absl::IsUnimplemented(all.status())) return ProjectInfo();  // Older metadata has none.
-  if (!all.ok()) return all.status();
-  for (const ProjectInfo& one : all->projects()) {
-    if (name.starts_with(one.project().prefix()) && !name.contains('@')) return one;
-  }
-  return ProjectInfo();
+absl::StatusOr<ProjectListAnswer> Cluster::Projects() {
+  absl::StatusOr<ProjectListAnswer> all = Call(ProjectListRequest());
+  if (absl::IsUnimplemented(all.status())) return ProjectListAnswer();  // Older metadata has none.
+  return all;
 }
 
 ListChanges Cluster::ChangesOf(const std::string& global_id) {

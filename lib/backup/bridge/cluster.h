@@ -56,8 +56,7 @@ class Cluster {
   absl::StatusOr<std::vector<Volume>> Snapshots();
   // Whether snapshots and work volumes can be given to projects, which feature level 6 allows.
   absl::StatusOr<bool> TakesOwners();
-  // The project whose prefix the name has; without a name if there is none.
-  absl::StatusOr<ProjectInfo> ProjectOfName(const std::string& name);
+  absl::StatusOr<ProjectListAnswer> Projects();
   ListChanges ChangesOf(const std::string& global_id);
   // kAborted if it is attached.
   absl::Status CheckDetached(const Volume& volume);

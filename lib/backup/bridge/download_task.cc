@@ -12,6 +12,7 @@
 #include "lib/backup/bridge/work_volume.h"
 #include "lib/backup/repository/download.h"
 #include "lib/backup/state/jobs.h"
+#include "lib/backup/state/owners.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/size.h"
@@ -24,7 +25,8 @@ namespace {
 absl::Status CheckQuotaOfTarget(const Slice& slice, uint64_t size_bytes) {
   const BackupJobCreateRequest& request = slice.job.request();
   const std::string& name = request.target().name();
-  SP_ASSIGN_OR_RETURN(const ProjectInfo one, slice.cluster.ProjectOfName(name));
+  SP_ASSIGN_OR_RETURN(const ProjectListAnswer projects, slice.cluster.Projects());
+  const ProjectInfo& one = ProjectOfName(projects, name);
   const ProjectAmounts &quota = one.project().quota(), &used = one.used();
   const auto exceeds = [](uint64_t limit, uint64_t sum) { return limit != 0 && sum > limit; };
   const char* word = exceeds(quota.objects(), used.objects() + 1) ? "objectQuota" : nullptr;
@@ -68,6 +70,8 @@ absl::Status ResolveRestore(const Slice& slice) {
 
 absl::Status PublishRestore(const Slice& slice, const Volume& work, const BackupInfo& info) {
   const BackupJobCreateRequest& request = slice.job.request();
+  SP_ASSIGN_OR_RETURN(const ProjectListAnswer projects, slice.cluster.Projects());
+  SP_RETURN_IF_ERROR(CheckProjectOfJob(projects, slice.job));
   VolumeUpdateRequest update = Publication(work.name(), request.target().name());
   update.set_snapshot(request.as_snapshot());
   if (request.with_settings()) AddSettings(info, request.target(), update);

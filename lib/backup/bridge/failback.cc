@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/backup/bridge/copies.h"
 #include "lib/backup/state/jobs.h"
+#include "lib/backup/state/owners.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 
@@ -99,9 +100,7 @@ class FailBackPlan {
   absl::Status Load() {
     SP_RETURN_IF_ERROR(slice_.location.Refresh());
     SP_ASSIGN_OR_RETURN(snapshots_, slice_.cluster.Snapshots());
-    const absl::StatusOr<ProjectListAnswer> projects = slice_.cluster.Call(ProjectListRequest());
-    if (!absl::IsUnimplemented(projects.status())) SP_RETURN_IF_ERROR(projects.status());
-    projects_ = projects.value_or(ProjectListAnswer());
+    SP_ASSIGN_OR_RETURN(projects_, slice_.cluster.Projects());
     SP_ASSIGN_OR_RETURN(volumes_, slice_.cluster.Volumes());
     for (const auto& [name, series] : slice_.location.series()) {
       for (const BackupInfo& info : series.index.backups()) {
@@ -334,12 +333,8 @@ class FailBackPlan {
   const Project* LaterProjectOf(const FailBackStep& step) const {
     const std::string& origin = step.changes.origin_series();
     if (step.volume.id() != 0 || !slice_.location.IsOwn(origin)) return nullptr;
-    for (const ProjectInfo& one : projects_.projects()) {
-      if (step.name.starts_with(one.project().prefix()) &&
-          one.project().id() > NumberOfSeries(origin))
-        return &one.project();
-    }
-    return nullptr;
+    const Project& now = ProjectOfName(projects_, step.name).project();
+    return now.id() > NumberOfSeries(origin) ? &now : nullptr;
   }
 
   void AddDoubts(const FailBackStep& step) {

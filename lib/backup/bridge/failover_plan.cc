@@ -59,7 +59,13 @@ class Planner {
     std::vector<std::string> names(request_.volumes().begin(), request_.volumes().end());
     for (const auto& [name, clusters] : candidates_) {
       // The other ones are exported snapshots whose volume was gone.
-      if (request_.volumes().empty() && name.find('@') == std::string::npos) names.push_back(name);
+      if (!request_.volumes().empty() || name.contains('@')) continue;
+      const auto is_former = [](const auto& one) { return one.second.newest->of_former_project(); };
+      if (!std::ranges::all_of(clusters, is_former)) {
+        names.push_back(name);
+      } else {
+        plan_.notes.push_back("volume " + name + " is left out, because its project was deleted");
+      }
     }
     std::vector<Candidate> left;
     for (const std::string& name : names) {
@@ -78,9 +84,10 @@ class Planner {
       plan_.backups.back().set_volume(name);
     }
     if (!plan_.backups.empty()) return plan_;
-    return absl::NotFoundError(plan_.doubts.empty()
+    if (!plan_.doubts.empty()) return absl::NotFoundError(plan_.doubts.front());
+    return absl::NotFoundError(plan_.notes.empty()
                                    ? "there are no backups of another cluster's volumes"
-                                   : plan_.doubts.front());
+                                   : plan_.notes.front());
   }
 
  private:
@@ -137,6 +144,9 @@ class Planner {
       plan_.doubts.push_back(absl::StrCat(subject, words...));
     };
     if (!series.error.empty()) doubt(" may have newer backups: ", series.error);
+    if (candidate.newest->of_former_project()) {
+      doubt(" is of a project that was deleted, and a later project with its prefix would get it");
+    }
     const BackupInfo* good = NewestThat(series, [](auto& one) { return IsGood(one); });
     const BackupInfo* usable = NewestThat(series, [this](auto& one) { return IsUsable(one); });
     const bool is_foreign = good != nullptr && good->foreign();

@@ -35,9 +35,14 @@ std::map<std::string, VolumeGroup> SelectedGroups(const BackupSchedule& schedule
 absl::Status SetOwners(Cluster& cluster, const BackupSchedule& schedule, const VolumeGroup& group,
                        SnapshotCreateRequest& create) {
   for (int i = 0; i < create.volumes_size(); ++i) {
-    if (!IsEnrolledByProject(schedule, *group[i])) continue;
+    const Volume& volume = *group[i];
+    if (volume.project().empty()) continue;
     SP_ASSIGN_OR_RETURN(const bool takes_owners, cluster.TakesOwners());
-    if (takes_owners) create.mutable_volumes(i)->set_project(group[i]->project());
+    if (!takes_owners) break;
+    SnapshotCreateRequest::One& one = *create.mutable_volumes(i);
+    IsEnrolledByProject(schedule, volume)
+        ? one.set_project(volume.project())
+        : SetTag(*one.mutable_tags(), kUncountedTag, volume.project());
   }
   return absl::OkStatus();
 }

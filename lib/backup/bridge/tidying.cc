@@ -1,6 +1,7 @@
 // The upkeep of a repository.
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -9,7 +10,10 @@
 #include "lib/backup/bridge/retention.h"
 #include "lib/backup/bridge/upkeep.h"
 #include "lib/backup/state/jobs.h"
+#include "lib/backup/state/owners.h"
 #include "lib/backup/state/schedules.h"
+#include "lib/base/assign_or_return.h"
+#include "lib/base/check.h"
 
 namespace storpool::backup {
 namespace {
@@ -138,6 +142,34 @@ absl::Status KeepSendMarks(const Cluster& cluster, Location& location, const Inv
     }
   }
   return location.SetSendMarks(wanted);
+}
+
+absl::Status MarkFormerProjects(Cluster& cluster, Location& location, const Inventory& inventory) {
+  std::map<uint64_t, std::string> names;
+  for (const Volume& volume : inventory.volumes) names[volume.id()] = volume.name();
+  std::optional<ProjectListAnswer> projects;
+  const auto is_due = [&](const BackupInfo& info) {
+    return !info.of_former_project() && !info.foreign() && IsOfFormerProject(*projects, info);
+  };
+  std::vector<std::string> due;
+  for (const auto& [name, series] : location.series()) {
+    if (!location.IsOwn(name) || series.index.backups().empty()) continue;
+    const BackupInfo& newest = *series.index.backups().rbegin();
+    if (IsMetadata(newest) || IsSentBack(newest) || newest.of_former_project()) continue;
+    if (names[NumberOfSeries(name)] == newest.volume()) continue;
+    if (!projects) {
+      SP_ASSIGN_OR_RETURN(projects, cluster.Projects());
+    }
+    if (is_due(newest)) due.push_back(name);
+  }
+  for (const std::string& name : due) {
+    SP_ASSIGN_OR_RETURN(Location::Change change, location.BeginChange(name));
+    for (BackupInfo& info : *change.series.index.mutable_backups()) {
+      if (is_due(info)) info.set_of_former_project(true);
+    }
+    SP_RETURN_IF_ERROR(location.Commit(change, /*job=*/nullptr));
+  }
+  return absl::OkStatus();
 }
 
 absl::Status TidyRepository(const Cluster& cluster, Location& location,

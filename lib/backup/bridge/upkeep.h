@@ -33,6 +33,8 @@ absl::Status KeepHolds(const Cluster& cluster, Location& location, const Invento
 // that upload, or while older changes of the same origin exist or may still arrive. Also marks the
 // volumes that have failed over, until they are sent back.
 absl::Status KeepSendMarks(const Cluster& cluster, Location& location, const Inventory& inventory);
+// Marks the backups of deleted projects, which a second site could not tell from a later project's.
+absl::Status MarkFormerProjects(Cluster& cluster, Location& location, const Inventory& inventory);
 // Drops cancelled uploads. On a full target, where no upload ends, it also applies retention.
 absl::Status TidyRepository(const Cluster& cluster, Location& location, const Inventory& inventory);
 

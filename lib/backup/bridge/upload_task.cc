@@ -183,6 +183,12 @@ class UploadTask final : public Task {
     }
     CopyUserTags(volume.tags(), *info_.mutable_volume_tags());
     *info_.mutable_volume_limits() = volume.limits();
+    // The volume may be gone by now, but then the snapshot may still tell.
+    if (const std::string owner = volume.project().empty() ? snapshot.project() : volume.project();
+        !owner.empty()) {
+      SP_ASSIGN_OR_RETURN(const bool takes_owners, slice.cluster.TakesOwners());
+      if (takes_owners) info_.set_project(owner);
+    }
     AddPositionsOfOthers(slice.location, info_);
     if (changes_only) SP_RETURN_IF_ERROR(FindOrigin(slice, volume));
     SP_ASSIGN_OR_RETURN(snapshot_, AttachedImage::Open(slice.cluster, snapshot));

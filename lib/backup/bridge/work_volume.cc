@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "lib/backup/state/owners.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
@@ -53,11 +54,10 @@ absl::StatusOr<std::string> OwnerOfWork(const Slice& slice) {
     SP_ASSIGN_OR_RETURN(const VolumeInfoAnswer stale, slice.cluster.Find(slice.item().volume()));
     owner = stale.volume().project();
   } else if (request.kind() != JobKind::FOLLOW) {
-    SP_ASSIGN_OR_RETURN(
-        const ProjectInfo info,
-        slice.cluster.ProjectOfName(fails_back ? slice.item().volume() : request.target().name()));
-    owner = info.project().name();
-    if (owner.empty()) owner = request.target().project();
+    SP_ASSIGN_OR_RETURN(const ProjectListAnswer projects, slice.cluster.Projects());
+    SP_RETURN_IF_ERROR(CheckProjectOfJob(projects, slice.job));
+    owner = fails_back ? ProjectOfName(projects, slice.item().volume()).project().name()
+                       : slice.job.project();
   }
   if (owner.empty()) return owner;
   SP_ASSIGN_OR_RETURN(const bool takes_owners, slice.cluster.TakesOwners());

@@ -86,8 +86,9 @@ bool IsValidInfo(const BackupInfo& info) {
   return IsSeries(info.series()) && !info.id().empty() && IsPlainName(info.id()) &&
          IsPlainName(info.volume()) && IsPlainName(info.snapshot()) && IsPlainName(info.group()) &&
          IsPlainName(info.template_name()) && IsPlainName(info.schedule()) &&
-         IsPlainName(info.origin_id()) && info.size_bytes() <= kVolumeBytesMax &&
-         info.created_seconds() >= 0 && info.created_seconds() < kSecondsMax &&
+         IsPlainName(info.origin_id()) && IsPlainName(info.project()) &&
+         info.size_bytes() <= kVolumeBytesMax && info.created_seconds() >= 0 &&
+         info.created_seconds() < kSecondsMax &&
          (info.origin_series().empty() || IsSeries(info.origin_series()));
 }
 

@@ -21,6 +21,8 @@ inline constexpr char kUploadScheduleTag[] = "backup-for";  // the schedule, if 
 // On a local snapshot of a schedule.
 inline constexpr char kScheduleTag[] = "backup-schedule";
 inline constexpr char kSlotTag[] = "backup-slot";
+// On a schedule's snapshot that does not count for the project of its volume: that project.
+inline constexpr char kUncountedTag[] = "backup-of-project";
 
 // On a snapshot that is a copy of a backup. Metadata lets any volume revert to such a snapshot.
 inline constexpr char kCopyIdTag[] = "backup-id";

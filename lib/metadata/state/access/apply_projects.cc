@@ -19,6 +19,7 @@
 #include "lib/metadata/state/iscsi/iscsi.h"
 #include "lib/metadata/state/iscsi/iscsi_draft.h"
 #include "lib/metadata/state/restore/restoring.h"
+#include "lib/metadata/state/volumes/lines.h"
 #include "lib/metadata/state/volumes/moves.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/metadata/state/volumes/volumes.h"
@@ -110,10 +111,16 @@ absl::Status CheckNewProject(const Records& r, const Project& project) {
       absl::StrCat("there are ", kProjectsMax, " projects: delete unused ones"));
 }
 
-// Whether a snapshot changes its owner with its volume. An admin's schedules stay the admin's.
+// Whether a snapshot changes its owner with its volume. An admin's backups stay the admin's.
 bool FollowsVolume(const Records& r, const Volume& snapshot, const Volume& volume) {
-  if (snapshot.on_volume() != volume.id() || snapshot.project() != volume.project()) return false;
-  return !HasProjectRules(r) || !volume.project().empty() || !IsOfBackups(snapshot);
+  if (snapshot.project() != volume.project()) return false;
+  if (!HasProjectRules(r)) return snapshot.on_volume() == volume.id();
+  if (snapshot.transient()) {  // It was made for its clone.
+    return r.clones.contains({snapshot.lineage(), snapshot.layer(), volume.lineage()}) &&
+           Clones(r, snapshot.lineage(), snapshot.layer()) == 1;
+  }
+  return snapshot.on_volume() == volume.id() &&
+         (!volume.project().empty() || !IsOfBackups(snapshot));
 }
 
 // Whether a new project gets it. An internal name says nothing of the owner.
@@ -126,9 +133,7 @@ bool IsAdopted(const Records& r, const Project& project, const Volume& volume) {
     return !volume.deleted() || volume.has_trash();
   }
   const Volume* of = r.volumes.Find(volume.on_volume());
-  // A transient snapshot belongs with its clone.
-  return of != nullptr && !volume.transient() && FollowsVolume(r, volume, *of) &&
-         IsAdopted(r, project, *of);
+  return of != nullptr && FollowsVolume(r, volume, *of) && IsAdopted(r, project, *of);
 }
 
 absl::Status CreateProject(Records& r, const ProjectCreateRequest& c, Outcome& out) {
@@ -147,7 +152,9 @@ absl::Status CreateProject(Records& r, const ProjectCreateRequest& c, Outcome& o
     if (!IsAdopted(r, project, volume)) continue;
     if (!volume.project().empty()) {
       return ObjectExists(absl::StrCat(Called(volume), " of project ", volume.project(),
-                                       " has the prefix; rename it, or choose another 'prefix'"));
+                                       " has the prefix; ",
+                                       volume.has_trash() ? "purge it from the trash" : "rename it",
+                                       ", or choose another 'prefix'"));
     }
     adopted.push_back(volume);
   }

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/state/access/projects.h"
 #include "lib/metadata/state/core/versions.h"
@@ -83,14 +84,15 @@ class Remainder {
 
   void AddVolume(const Volume& volume) {
     const char* kind = volume.snapshot() ? "snapshot" : "volume";
-    const std::string name = NameOf(volume);
+    // A plain word could be taken for a command.
+    const bool is_word = std::ranges::all_of(volume.name(), absl::ascii_isalpha);
+    const std::string name = is_word ? "~" + volume.global_id() : NameOf(volume);
     if (GoesWithItsClones(volume)) return;
     if (volume.has_trash()) {
       deletes_data_ = true;
       return AddObject(remedy::Make(absl::StrCat("volume ", volume.name(), " in the trash", kRun),
                                     {{"storpoolctl trash purge $0", "~" + volume.global_id()}}));
     }
-    if (IsWorkOfRestore(volume)) return AddToTakeOut(kind, name);  // Its job would make another.
     deletes_data_ = true;
     if (!is_cut_) AddWhatBlocksDeletion(volume, kind, name);
     if (volume.snapshot()) {

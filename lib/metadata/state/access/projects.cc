@@ -121,7 +121,8 @@ bool IsWorkOfRestore(const Volume& volume) {
 }
 
 bool IsOfBackups(const Volume& volume) {
-  return IsWorkOfRestore(volume) || (volume.snapshot() && IsOfSchedule(volume.tags()));
+  return IsWorkOfRestore(volume) ||
+         (volume.snapshot() && (IsOfSchedule(volume.tags()) || HasTag(volume.tags(), "backup-to")));
 }
 
 bool OwnsClient(const Records& r, std::string_view project, uint32_t client) {

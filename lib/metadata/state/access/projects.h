@@ -43,7 +43,8 @@ void NoteWhoSetTags(const Records& r, const Tags& changes, Volume& volume);
 bool IsOfRestore(const Tags& tags);
 // Whether a restore or failback has not yet given it its final name.
 bool IsWorkOfRestore(const Volume& volume);
-// That, or a schedule's snapshot. From kProjectRulesLevel, its project can only read it.
+// That, or the snapshot of a schedule or upload. From kProjectRulesLevel, its project can only read
+// it.
 bool IsOfBackups(const Volume& volume);
 
 // In these, an empty `project` stands for a caller who has none, and so may use everything.

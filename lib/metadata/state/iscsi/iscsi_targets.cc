@@ -66,7 +66,9 @@ absl::Status IscsiDraft::DeleteTarget(const std::string& volume) {
   const auto target = Target(volume);
   if (!target.ok()) return target.status();
   if (!(*target)->exports().empty()) {
-    return Busy(absl::StrCat("volume ", volume, " is exported; first: iscsi config unexport"));
+    return Busy(absl::StrCat(
+        "volume ", volume, " is exported; first: iscsi config unexport",
+        records_.project.empty() ? "" : "; an admin withdraws exports that you do not see"));
   }
   deleted_targets_.insert((*target)->volume());
   EraseFirst(*settings_.mutable_targets(), [&](const auto& one) { return &one == *target; });

@@ -12,6 +12,7 @@
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
+#include "lib/metadata/state/access/metadata_use.h"
 #include "lib/metadata/state/access/projects.h"
 #include "lib/metadata/state/access/quotas.h"
 #include "lib/metadata/state/attachments/attachments.h"
@@ -87,8 +88,10 @@ absl::StatusOr<OperationRecord> PlanSnapshots(const Records& r, const CreateSnap
     one.set_volume(volume->id());
     Volume& snapshot = *one.mutable_snapshot() =
         NewSnapshot(r, *volume, id++, wanted.name(), c.now_seconds());
+    // The volume may have changed its owner since the schedule selected it.
+    const bool is_outdated = IsOfSchedule(create.tags()) && wanted.project() != volume->project();
     SP_ASSIGN_OR_RETURN(*snapshot.mutable_project(),
-                        OwnerOfNew(r, snapshot.name(), wanted.project()));
+                        OwnerOfNew(r, snapshot.name(), is_outdated ? "" : wanted.project()));
     SP_RETURN_IF_ERROR(CheckVolumeName(r, snapshot.name(), true));
     if (!snapshot.name().empty() && !names.insert(snapshot.name()).second) {
       return InvalidParam(absl::StrCat("two snapshots cannot both be ", snapshot.name()));
