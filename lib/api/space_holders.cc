@@ -1,6 +1,7 @@
 #include "lib/api/space_holders.h"
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <set>
 #include <tuple>
@@ -197,28 +198,41 @@ Holder DescribeHolder(const metadata::Leader& leader, const metadata::Leader::Sp
   return holder;
 }
 
+// The lineage that has taken the place of one whose only layer is deleted; 0 if there is none.
+uint64_t HeirOf(const metadata::State& state, uint64_t lineage) {
+  const uint32_t layer = state.NewestLayer(lineage);
+  const bool is_replaced = state.NextOlder(lineage, layer) == 0 &&
+                           state.Clones(lineage, layer) == 1 &&
+                           metadata::IsOnlyForOneClone(state.records(), lineage, layer);
+  return is_replaced ? FirstCloneOf(state, lineage, layer) : 0;
+}
+
 // An answer that waits for measurements.
 struct Explanation {
   SpaceListAnswer answer;
   Done<SpaceListAnswer> done;
   size_t waits_for = 1;
+  std::map<int, metadata::MergeGauge::Amounts> merges = {};  // by row: the one that frees most
 
+  void AddMerge(int row,
+                const absl::StatusOr<std::vector<metadata::MergeGauge::Amounts>>& measured) {
+    if (!measured.ok()) return answer.set_missing(std::string(measured.status().message()));
+    const auto worthwhile = metadata::RowWorthMerging(*measured);
+    if (worthwhile.empty()) return;
+    const metadata::MergeGauge::Amounts amounts = metadata::SumOf(worthwhile);
+    if (amounts.freed_bytes >= merges[row].freed_bytes) merges[row] = amounts;
+  }
   void EndPart() {
-    if (--waits_for == 0) done(std::move(answer));
+    if (--waits_for > 0) return;
+    for (const auto& [row, amounts] : merges) {
+      Holder& holder = *answer.mutable_holders(row);
+      holder.set_freed_bytes(holder.freed_bytes() + amounts.freed_bytes);
+      absl::StrAppend(holder.mutable_note(), holder.note().empty() ? "" : "; ",
+                      "freed by a merge that copies ", FormatSize(amounts.copied_bytes));
+    }
+    done(std::move(answer));
   }
 };
-
-void AddMergeOf(const absl::StatusOr<std::vector<metadata::MergeGauge::Amounts>>& measured, int row,
-                SpaceListAnswer& answer) {
-  Holder& holder = *answer.mutable_holders(row);
-  if (!measured.ok()) return answer.set_missing(std::string(measured.status().message()));
-  if (metadata::RowWorthMerging(*measured).empty()) return;
-  const metadata::MergeGauge::Amounts amounts =
-      metadata::SumOf(metadata::RowWorthMerging(*measured));
-  holder.set_freed_bytes(holder.freed_bytes() + amounts.freed_bytes);
-  absl::StrAppend(holder.mutable_note(), holder.note().empty() ? "" : "; ",
-                  "freed by a merge that copies ", FormatSize(amounts.copied_bytes));
-}
 
 }  // namespace
 
@@ -230,6 +244,7 @@ std::string WhyLayerStays(const metadata::Leader& leader, uint64_t lineage, uint
   if (!metadata::IsOnlyForOneClone(state.records(), lineage, layer)) return read;
   const uint64_t clone = FirstCloneOf(state, lineage, layer);
   if (metadata::IsMergeHeldUp(state.records(), clone)) return read + ", which is moving";
+  if (!leader.fills().ErrorOf(clone).empty()) return read + "; its merge fails, see 'explain'";
   if (state.merges().contains(clone)) return read + "; it is being merged, see 'task list'";
   if (state.cluster_level() < model::kMergesLevel) return read;
   const auto candidate = leader.merge_planner().candidates().find(clone);
@@ -287,15 +302,16 @@ void Admin::ExplainSpace(const SpaceListRequest& request, Done<SpaceListAnswer> 
       const int row = all->answer.holders_size();
       *all->answer.add_holders() =
           DescribeHolder(leader_, *space, lineage, static_cast<uint32_t>(layer), project, after);
-      if (after.merge.lineage() == 0 || state().cluster_level() < model::kMergesLevel) continue;
-      ++all->waits_for;
-      leader_.merge_gauge().Measure(
-          after.merge,
-          [all, row](const auto& measured) {
-            AddMergeOf(measured, row, all->answer);
-            all->EndPart();
-          },
-          after.oldest_layer);
+      if (state().cluster_level() < model::kMergesLevel) continue;
+      while (after.merge.lineage() != 0) {
+        ++all->waits_for;
+        auto add = [all, row](const auto& measured) {
+          all->AddMerge(row, measured);
+          all->EndPart();
+        };
+        leader_.merge_gauge().Measure(after.merge, std::move(add), after.oldest_layer);
+        after.merge.set_lineage(HeirOf(state(), after.merge.lineage()));
+      }
     }
     all->answer.set_explains(true);
     all->EndPart();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 #include <set>
 
 #include "absl/strings/str_cat.h"
@@ -129,9 +130,11 @@ void AddMergeWithoutMirrors(const metadata::State& state, uint64_t lineage,
   const Volume* volume = metadata::UserOfLineage(state.records(), lineage);
   if (volume == nullptr) return;
   const std::string subject = metadata::Called(*volume);
+  const bool is_rebase = merge.reason() == metadata::ParentMerge::REBASE;
   findings
       .Add(SeverityOfWait(merge), "fill-waits", subject,
-           absl::StrCat(subject, kCannotMerge, "its chains lack mirrors"))
+           absl::StrCat(subject, is_rebase ? " cannot be made independent: " : kCannotMerge,
+                        "its chains lack mirrors"))
       .Because("after a merge, data that has all its copies now would have fewer")
       .Until("all mirrors are back or rebuilt")
       .Remedy("bring those disks back");
@@ -271,7 +274,11 @@ Findings OfFills(const metadata::Leader& leader, Instant now) {
     if (volume == nullptr || metadata::IsMergeHeldUp(state.records(), lineage)) continue;
     AddFill(leader, merge, *volume, healths, findings);
   }
-  for (const auto& [lineage, candidate] : leader.merge_planner().candidates()) {
+  std::set<const Volume*> named;  // A row of deleted parents has a candidate for each.
+  for (const auto& [lineage, candidate] :
+       leader.merge_planner().candidates() | std::views::reverse) {
+    if (candidate.short_disk == 0 && !candidate.lacks_mirrors) continue;
+    if (!named.insert(metadata::UserOfLineage(state.records(), lineage)).second) continue;
     AddMergeWithoutRoom(state, candidate, findings);
     if (candidate.lacks_mirrors && candidate.short_disk == 0) {
       AddMergeWithoutMirrors(state, lineage, candidate.merge.merge(), findings);

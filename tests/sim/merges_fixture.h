@@ -26,9 +26,9 @@ class MergesTest : public testing::Test {
   static constexpr uint32_t kBlocks = 200;  // of an image, half in each of two chunks
   using Image = std::map<uint32_t, uint32_t>;
 
-  explicit MergesTest(uint32_t level = model::kMergesLevel, int nodes = 1)
+  explicit MergesTest(uint32_t level = model::kMergesLevel, int nodes = 1, uint32_t copies = 0)
       : scene_({.nodes = nodes,
-                .copies = static_cast<uint32_t>(nodes),
+                .copies = copies != 0 ? copies : static_cast<uint32_t>(nodes),
                 .level = level,
                 .seams = SeamsOfTest()}) {}
   Seams SeamsOfTest() {

@@ -190,6 +190,63 @@ TEST_F(MergesTest, TheDensePartOfAThinVolumeIsMeasured) {
   Do(rebase);
 }
 
+TEST_F(MergesTest, AGuestThatRevertsTwiceToOneSnapshotGetsNoCopyOfItsImage) {
+  CreateFull("image0");
+  Freeze("image0");
+  for (uint32_t generation = 1; generation <= 4; ++generation) Update(generation, false);
+  for (const std::string guest : {"one", "two", "three"}) Clone("image4", guest);
+  for (const std::string guest : {"one", "two", "three"}) {
+    for (int i = 0; i < 8; ++i) {
+      for (const char* name : {"a", "b"}) Snapshot(guest, absl::StrCat(guest, name, i));
+      Revert(guest, absl::StrCat(guest, "a", i));
+      if (i != 1) continue;
+      Snapshot(guest, guest + "-try");
+      Revert(guest, guest + "a1");
+    }
+    Rest();
+  }
+  EXPECT_LE(copied_bytes_, uint64_t{4} * kBlocks / 100 * kBlockBytes);
+}
+
+TEST_F(MergesTest, AShorterRowIsMergedIfTheWholeDoesNotFit) {
+  CreateLarge("db");
+  room_blocks_ = 1;
+  scene_.Run(2);
+  Delete("db-monday");
+  for (const char* name : {"one", "two"}) Snapshot("db", name);
+  Revert("db", "one");
+  for (const char* name : {"one", "two"}) Delete(name);
+  scene_.Attach("db");
+  ASSERT_EQ(scene_.Do(BlockOp::kTrim, 0, 4 << 20, 0, "db"), absl::OkStatus());
+  EXPECT_TRUE(scene_.Await([&] { return DepthOf("db") == 1; }));
+  EXPECT_EQ(copied_bytes_, 0u);
+}
+
+TEST_F(MergesTest, ARebaseCountsTheCopyOfItsOwnMove) {
+  AddTemplate("other");
+  CreateLarge("db");
+  LimitCopies(1 << 20);
+  Move("db", "other");
+  Snapshot("db", "hourly");
+  room_blocks_ = 20 * 256;
+  scene_.Run(2);
+  VolumeRebaseRequest rebase;
+  rebase.set_name("db");
+  EXPECT_TRUE(absl::IsResourceExhausted(scene_.Call(rebase).status()));
+}
+
+TEST_F(MergesTest, AnImageIsSaidToFreeWhatAMergeThroughADeletedSnapshotFrees) {
+  CreateFull("image");
+  Freeze("image");
+  Clone("image", "db");
+  Write("db", 0, 2);
+  for (const char* name : {"one", "two"}) Snapshot("db", name);
+  Revert("db", "one");
+  for (const char* name : {"one", "two"}) Delete(name);
+  Write("db", 2, kBlocks - 2);
+  ExpectFreedAsSaid("image", "db");
+}
+
 TEST_F(MergesTest, TheNearImageIsShortenedAlthoughTheFirstHasMoreGuests) {
   CreateFull("image0");
   Freeze("image0");

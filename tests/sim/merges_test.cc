@@ -2,6 +2,7 @@
 // and read, and rebases beside snapshots.
 #include <deque>
 
+#include "lib/placement/locate.h"
 #include "tests/sim/merges_fixture.h"
 
 namespace storpool::sim {
@@ -280,15 +281,78 @@ TEST_F(MergesOfMirrorsTest, AMirrorThatMissedAMergeCatchesUpAndIsNamedMeanwhile)
   Write("db", 0, 50);
   scene_.Stop({3});
   Rebase("db");
-  ASSERT_TRUE(scene_.Await([&] { return DepthOf("db") == 0; }));
+  scene_.Run(10);
+  EXPECT_GT(copied_bytes_, 0u);
+  EXPECT_EQ(DepthOf("db"), 1u);
+  EXPECT_EQ(scene_.FindingOf("fill-waits").value_or(Finding()).text(),
+            "volume db cannot be made independent: its chains lack mirrors");
   Delete("before");
   scene_.Run(2);
   const TaskListAnswer work = scene_.Call(TaskListRequest()).value();
   EXPECT_TRUE(std::ranges::contains(work.tasks(), "disk 301 of node 3", &Task::waits_for));
   scene_.Start({3});
+  EXPECT_TRUE(scene_.Await([&] { return DepthOf("db") == 0; }));
   EXPECT_TRUE(scene_.Heals());
   ExpectAllRight();
 }
+
+TEST_F(MergesOfMirrorsTest, MergesThatWaitForAMirrorHoldUpNoOthers) {
+  for (const std::string name : {"v1", "v2", "v3", "v4"}) CreateLarge(name);
+  LimitCopies(1 << 20);
+  for (const std::string name : {"v1", "v2", "v3", "v4"}) Delete(name + "-monday");
+  ASSERT_TRUE(scene_.Await([&] { return scene_.state().merges().size() == 4; }));
+  scene_.Stop({3});
+  AddTemplate("single");
+  scene_.Create("image0", "single");
+  images_["image0"];
+  Freeze("image0");
+  Clone("image0", "guest");
+  Delete("image0");
+  EXPECT_TRUE(scene_.Await([&] { return DepthOf("guest") == 0; }));
+}
+
+// With a range of "db" that was lost before its snapshot "monday", to which it has gone back.
+class MergesOfLostRangesTest : public MergesTest {
+ protected:
+  MergesOfLostRangesTest() : MergesTest(model::kMergesLevel, /*nodes=*/3, /*copies=*/1) {}
+
+  void SetUp() override {
+    scene_.Create("db", "t", kBlockBytes);
+    images_["db"];
+    Snapshot("db", "sunday");
+    Write("db", 0, 1);
+    const uint32_t chain = scene_.state().ChainsOfTable(
+        scene_.state().FindLine(Get("db").lineage())->table())[placement::Locate(
+        LineageId(Get("db").lineage()), ChunkIndex(0), kAllChains)];
+    const uint32_t disk = scene_.state().FindChain(chain)->desired(0);
+    scene_.Stop({static_cast<int>(disk / 100)});
+    scene_.Forget(disk);
+    ASSERT_EQ(scene_.Recover(), absl::OkStatus());
+    scene_.Run(5);
+    for (const char* name : {"monday", "tuesday"}) Snapshot("db", name);
+    Revert("db", "monday");
+    for (const char* name : {"monday", "tuesday"}) Delete(name);
+  }
+  void ExpectLostUntilOverwritten(size_t depth_after) {
+    scene_.Run(20);
+    scene_.Attach("db");
+    EXPECT_EQ(scene_.Read(0, 0, "db"), RecoveryScene::kIoError);
+    scene_.Detach("db");
+    Write("db", 0, 1);
+    const uint32_t parent_layer = scene_.state().FindLine(Get("db").lineage())->parent_layer();
+    EXPECT_TRUE(scene_.Await([&] {
+      return DepthOf("db") == depth_after &&
+             scene_.state().FindLine(Get("db").lineage())->parent_layer() != parent_layer;
+    }));
+  }
+};
+
+TEST_F(MergesOfLostRangesTest, TheWholeParentIsMergedOnlyOnceItIsOverwritten) {
+  Delete("sunday");
+  ExpectLostUntilOverwritten(0);
+}
+
+TEST_F(MergesOfLostRangesTest, NoMergeOntoABaseUncoversOlderData) { ExpectLostUntilOverwritten(1); }
 
 TEST_F(MergesOfMirrorsTest, NoMergeBeginsOrEndsWhileAMirrorIsAway) {
   for (const char* name : {"db", "web"}) CreateLarge(name);

@@ -165,7 +165,7 @@ uint32_t DiskShortForMerge(const State& state, const LiveView& live, uint64_t li
                            uint64_t copied_bytes) {
   if (copied_bytes == 0) return 0;
   Shares needed = SharesOfDisks(state, state.FindLine(lineage)->table(), copied_bytes);
-  AddCopiesLeft(state, live, state.fills(), lineage, needed);
+  AddCopiesLeft(state, live, state.fills(), 0, needed);  // Its own move may fill another layer.
   AddCopiesLeft(state, live, state.merges(), lineage, needed);
   for (const auto& [disk, room] : RoomsAsPlanned(state, live)) {
     if (!needed.contains(disk) || room.usable_bytes() == 0) continue;

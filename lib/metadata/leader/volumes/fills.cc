@@ -197,7 +197,7 @@ uint32_t Fills::ShortDiskOf(uint64_t lineage) const {
 }
 
 bool Fills::WaitsForMirrors(const FillRecord& fill) const {
-  return IsAutomaticMerge(fill) &&
+  return fill.has_merge() &&
          LacksMirrors(state_, context_.live, state_.FindLine(fill.lineage())->table());
 }
 
@@ -243,7 +243,8 @@ void Fills::SendOrder(const FillRecord& fill, const Order& wanted) {
     order.set_base_layer(fill.merge().base_layer());
   }
   order.set_bytes_per_second(wanted.bytes_per_second);
-  order.set_waits(wanted.short_disk != 0 || wanted.lacks_mirrors);
+  // A rebase copies meanwhile, and only its end waits.
+  order.set_waits(wanted.short_disk != 0 || (wanted.lacks_mirrors && IsAutomaticMerge(fill)));
   order.set_cluster_level(wanted.cluster_level);
   context_.peers.Send(PeerKind::kClient, fill.client(), message);
 }

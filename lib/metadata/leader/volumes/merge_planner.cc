@@ -1,12 +1,10 @@
 #include "lib/metadata/leader/volumes/merge_planner.h"
 
 #include <algorithm>
-#include <set>
 #include <tuple>
 #include <utility>
 
 #include "lib/metadata/leader/live/move_checks.h"
-#include "lib/metadata/state/chains/recovery.h"
 #include "lib/metadata/state/volumes/lines.h"
 #include "lib/model/cluster_level.h"
 
@@ -68,12 +66,10 @@ void MergePlanner::FindCandidates(Instant now) {
   searched_index_ = r.log_index;
   search_at_ = now + Duration::Micros(kSearchPauseMicrosPerClone * std::ssize(r.clones));
   std::map<uint64_t, Candidate> before = std::exchange(candidates_, {});
-  const std::set<uint32_t> lost = ChainsWithLostRanges(r);
   const auto add = [&](const BeginMerge& merge) {
     const uint64_t lineage = merge.lineage();
     if (lineage == 0 || r.merges.contains(lineage) || candidates_.contains(lineage)) return;
-    const Volume* user = UserOfLineage(r, lineage);
-    if (user == nullptr || HasLostRanges(r, *user, lost)) return;  // They cannot be copied.
+    if (UserOfLineage(r, lineage) == nullptr) return;
     Candidate candidate;
     candidate.basis = BasisOf(merge);
     candidate.measure_at = now;
@@ -110,11 +106,11 @@ bool MergePlanner::MayBegin(uint64_t lineage) const {
   const std::vector<uint64_t> ancestors = Ancestors(r, lineage);
   int64_t running = 0;
   for (const auto& [other, fill] : r.merges.all()) {
-    // One that has failed or lacks room may never end, unless another one replaces it.
+    // One that has failed or waits may never end, unless another one replaces it.
     const bool rests = fill.client() == 0 && fill.generation() != 0;
-    if (!IsAutomaticMerge(fill) || rests ||
-        (!CopiesNothing(fill.merge()) &&
-         DiskThatPausesMerges(state_, context_.live, r.lines.Find(other)->table()) != 0)) {
+    const uint32_t table = r.lines.Find(other)->table();
+    if (!IsAutomaticMerge(fill) || rests || LacksMirrors(state_, context_.live, table) ||
+        (!CopiesNothing(fill.merge()) && DiskThatPausesMerges(state_, context_.live, table) != 0)) {
       continue;
     }
     ++running;
@@ -136,16 +132,25 @@ void MergePlanner::OnMeasured(Candidate& candidate, std::span<const MergeGauge::
     return;
   }
   candidate.amounts = SumOf(amounts);
+  const auto disk_short_for = [&](std::span<const MergeGauge::Amounts> row) {
+    return DiskShortForMerge(state_, context_.live, candidate.merge.lineage(),
+                             SumOf(row).copied_bytes);
+  };
+  candidate.short_disk = disk_short_for(amounts);
+  // A shorter row may fit, and free space.
+  while (candidate.short_disk != 0) {
+    amounts = RowWorthMerging(amounts.first(amounts.size() - 1));
+    if (amounts.empty()) break;
+    if (disk_short_for(amounts) == 0) candidate.short_disk = 0;
+  }
+  candidate.lacks_mirrors =
+      LacksMirrors(state_, context_.live, r.lines.Find(candidate.merge.lineage())->table());
+  if (candidate.short_disk != 0 || candidate.lacks_mirrors) return;
   Command command;
   BeginMerge& begin = *command.mutable_begin_merge() = candidate.merge;
   SetBaseBeneath(r, LayersToMerge(r, begin.lineage(), begin.merge())[amounts.size() - 1],
                  *begin.mutable_merge());
-  begin.mutable_merge()->set_copied_bytes(candidate.amounts.copied_bytes);
-  candidate.short_disk =
-      DiskShortForMerge(state_, context_.live, begin.lineage(), candidate.amounts.copied_bytes);
-  candidate.lacks_mirrors =
-      LacksMirrors(state_, context_.live, r.lines.Find(begin.lineage())->table());
-  if (candidate.short_disk != 0 || candidate.lacks_mirrors) return;
+  begin.mutable_merge()->set_copied_bytes(SumOf(amounts).copied_bytes);
   is_proposing_ = true;
   context_.propose(std::move(command),
                    [this](const absl::StatusOr<CommandResult>&) { is_proposing_ = false; });

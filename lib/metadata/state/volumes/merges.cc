@@ -157,16 +157,19 @@ BeginMerge MergeOfPrivateParents(const Records& r, uint64_t lineage) {
 
 // Of the nearer half, the ancestor with the most clones is shortened, once for all of them. It is
 // put on the first ancestor, so that only differences are copied, or on an early image, which stays
-// shared.
+// shared. It never gets a copy of one with more clones, because each of those would get another.
 BeginMerge MergeForDepth(const Records& r, uint64_t lineage) {
   const std::vector<uint64_t> ancestors = Ancestors(r, lineage);
   const auto clones_of = std::bind_front(CountClonesOfLineage, std::cref(r));
   const auto middle = ancestors.begin() + std::ssize(ancestors) / 2;
-  const auto shared = std::ranges::max_element(ancestors.begin(), middle, {}, clones_of);
+  auto shared = std::ranges::max_element(ancestors.begin(), middle, {}, clones_of);
+  const auto is_more_shared = [&](uint64_t one) { return clones_of(one) > clones_of(*shared); };
+  while (shared + 3 < ancestors.end() && is_more_shared(shared[1])) ++shared;
+  const auto far = std::min(std::max(middle, shared + kParentsMergedMin + 1), ancestors.end() - 1);
+  const auto image = std::find_if(
+      far, ancestors.end() - 1, [&](uint64_t one) { return clones_of(one) >= kClonesOfImageMin; });
   const uint64_t shortened = *shared;
-  const uint64_t base =
-      *std::find_if(std::max(middle, shared + kParentsMergedMin + 1), ancestors.end() - 1,
-                    [&](uint64_t one) { return clones_of(one) >= kClonesOfImageMin; });
+  const uint64_t base = *std::find_if(shared + 2, image, is_more_shared);
   BeginMerge begin;
   begin.set_lineage(shortened);
   begin.mutable_merge()->set_reason(ParentMerge::DEPTH);
