@@ -22,6 +22,7 @@
 #include "lib/env/posix/posix_reactor.h"
 #include "lib/metadata/leader/testing/fake_cluster.h"
 #include "lib/rpc/admin_service.h"
+#include "lib/rpc/backup_service.h"
 #include "lib/rpc/testing/open_access.h"
 
 namespace storpool::cli {
@@ -30,10 +31,14 @@ class RealProgram {
  public:
   // Both outlive this.
   RealProgram(metadata::FakeCluster& cluster, api::Admin& admin)
-      : cluster_(cluster), service_(reactor_, admin, rpc::TestAuthenticator()) {
+      : cluster_(cluster),
+        service_(reactor_, admin, rpc::TestAuthenticator()),
+        backups_(reactor_, admin, rpc::TestAuthenticator(),
+                 [](const auto&, const auto&) { return absl::OkStatus(); }) {
     grpc::ServerBuilder builder;
     builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port_);
     builder.RegisterService(&service_);
+    builder.RegisterService(&backups_);
     server_ = builder.BuildAndStart();
   }
   ~RealProgram() { server_->Shutdown(); }
@@ -92,6 +97,7 @@ class RealProgram {
   metadata::FakeCluster& cluster_;
   env::PosixReactor reactor_;
   rpc::AdminService service_;
+  rpc::BackupService backups_;
   std::unique_ptr<grpc::Server> server_;
   int port_ = 0;
   CountingEntropy entropy_;

@@ -53,18 +53,22 @@ absl::Status CheckNoBackupJobs(const metadata::State& state, const Project& proj
         state.FindVolume("~" + backup::SnapshotIdOf(item.backup()));
     return snapshot.ok() && snapshot->project() == project.name();
   };
-  absl::Status refusal = metadata::Busy(absl::StrCat(
-      "project ", project.name(), " still has backup jobs; let them end, or cancel them"));
+  absl::Status refusal = metadata::Busy(
+      absl::StrCat("project ", project.name(),
+                   " may still be served by backup jobs; let them end, or cancel them"));
   int jobs = 0;
   for (const auto& [id, job] : backup::DecodeState(bucket->values(), bucket->version()).jobs) {
     const bool restores = job.project() == project.name() && job.project_id() == project.id();
     const bool uploads =
         backup::IsUpload(job) && std::ranges::any_of(job.items(), has_its_snapshot);
-    if (job.state() == BackupJob::DONE || !(restores || uploads) || ++jobs > kJobsListedMax)
-      continue;
-    refusal = remedy::Advise(
-        refusal, absl::StrCat(restores ? "restore " : "backup ", id, ": run '{command}'"),
-        {{"storpoolctl backup job $0 cancel", id}}, "\n  ");
+    // It does not know its volumes yet.
+    const bool fails_over =
+        job.request().kind() == backup::JobKind::FAIL_OVER && backup::IsActive(job);
+    if (job.state() == BackupJob::DONE || !(restores || uploads || fails_over)) continue;
+    if (++jobs > kJobsListedMax) break;
+    const char* kind = restores ? "restore " : uploads ? "backup " : "failover ";
+    refusal = remedy::Advise(refusal, absl::StrCat(kind, id, ": run '{command}'"),
+                             {{"storpoolctl backup job $0 cancel", id}}, "\n  ");
   }
   return jobs == 0 ? absl::OkStatus() : refusal;
 }

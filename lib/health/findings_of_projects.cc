@@ -32,9 +32,12 @@ void AddViolation(const metadata::Records& r, const metadata::Violation& violati
       metadata::Describe(r, violation, "can use"));
   if (is_name) {
     draft.Because("it was adopted or restored after the project had taken that prefix")
-        .Until("its name fits its owner")
-        .Remedy("give it a name without that prefix",
-                {{"storpoolctl $0 $1 rename NEW", kind, name}});
+        .Until("its name fits its owner");
+    if (volume.snapshot()) {
+      draft.Remedy("rename it without that prefix", {{"storpoolctl snapshot $0 rename NEW", name}});
+    } else {
+      draft.Remedy("rename it without that prefix", {{"storpoolctl volume $0 rename NEW", name}});
+    }
     return;
   }
   draft.Because("it was made below feature level 6, or a client has changed its host since")

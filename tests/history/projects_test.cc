@@ -49,7 +49,7 @@ constexpr const char* kRemedies[] = {"token",
                                      "iscsi config target",
                                      "iscsi config unexport",
                                      "project .* host",
-                                     "project .* initiator"};
+                                     "iscsi config initiator"};
 
 // The bridge's own schedules and retention, for local snapshots.
 class Schedules final : public backup::Host, env::Entropy, env::LogSink {

@@ -30,7 +30,7 @@ ONLY_IN_TEXT = {
     # They mean something else: a guest, another program, a requirement, or no restart.
     "AddRefusedSessions", "AddUnencryptedDisks", "ExplainStall", "OccupyPorts", "OfListeners"}
 # Values for which an id does not do, by the word before them.
-VALUES = {"acceptRisk": "host", "remove": "host", "detach": "volume", "storpoolctl": "volume",
+VALUES = {"acceptRisk": "host", "remove": "host", "detach": "volume",
           "rotate": "switch", "service": "node 1", "role": "read"}
 
 CALL = re.compile(r"(?:\.Remedy|return Remedy|\bAddWarning"

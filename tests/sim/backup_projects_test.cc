@@ -148,6 +148,55 @@ TEST_F(BackupProjectsTest, AFailoverLeavesOutTheVolumesOfADeletedProject) {
   Run(second, "kind: FAIL_OVER volumes: 'p-db' force: true");
 }
 
+TEST_F(BackupProjectsTest, AFailoverBringsAdoptedVolumesAndNoFormerMemberOfAGroup) {
+  Do<ProjectCreateRequest>(site_, "name: 'p'");
+  for (const char* name : {"p-db", "q-db"}) site_.Create(name, kBytes);
+  Run(site_, "kind: BACKUP volumes: ['a', 'p-db', 'q-db']");
+  Do<VolumeDeleteRequest>(site_, "name: 'p-db'");
+  Do<ProjectDeleteRequest>(site_, "name: 'p'");
+  Do<ProjectCreateRequest>(site_, "name: 'q' adopt: true");
+  Do<SettingsUpdateRequest>(site_, "settings { trash_retention_seconds: 3600 }");
+  Do<VolumeDeleteRequest>(site_, "name: 'q-db'");
+  Pass(site_);
+  Do<VolumeUndeleteRequest>(site_, "name: 'q-db' rename: 'q-renamed'");
+  Pass(site_);
+  BackupSite second(2, "bbbbbbbb-2", target_.objects());
+  target_.Connect(second, {});
+  Run(second, "kind: FAIL_OVER");
+  EXPECT_TRUE(second.admin().Find("q-db").ok());
+  EXPECT_FALSE(second.admin().Find("p-db").ok());
+}
+
+TEST_F(BackupProjectsTest, AFailoverAsksBeforeItServesAnotherProjectOfTheSecondSite) {
+  Do<ProjectCreateRequest>(site_, "name: 'p'");
+  for (const char* name : {"p-db", "q-db"}) site_.Create(name, kBytes);
+  Do<ProjectAssignRequest>(site_, "project: 'p' volume: 'q-db'");
+  for (const char* name : {"p-db", "q-db"}) BackUp(site_, name);
+  BackupSite second(2, "bbbbbbbb-2", target_.objects());
+  target_.Connect(second, {});
+  Do<ClusterLevelRaiseRequest>(second, "");
+  for (const char* name : {"name: 'p'", "name: 'q'"}) Do<ProjectCreateRequest>(second, name);
+  EXPECT_THAT(Try(second, "kind: FAIL_OVER volumes: 'q-db'"), HasSubstr("is of project p"));
+  second.Submit(backup::JobKind::FAIL_OVER, {"p-db"});
+  EXPECT_THAT(second.admin().Call(Parsed<ProjectDeleteRequest>("name: 'p'")).status().ToString(),
+              HasSubstr("failover"));
+  Pass(second);
+  Do<VolumeDeleteRequest>(second, "name: 'p-db'");
+  Do<ProjectDeleteRequest>(second, "name: 'p'");
+  Do<ProjectCreateRequest>(second, "name: 'p'");
+  EXPECT_THAT(Try(second, "kind: FAIL_OVER volumes: 'p-db'"), HasSubstr("to a former project"));
+}
+
+TEST_F(BackupProjectsTest, ARestoreServesNoProjectThatIsCreatedMeanwhile) {
+  Write(site_, "a", 0, kBytes);
+  const BackupJob job =
+      Begin(site_, "kind: RESTORE backup: '" + BackUp(site_) + "' target { name: 'p-a' }");
+  Do<ProjectCreateRequest>(site_, "name: 'p'");
+  site_.Work();
+  EXPECT_THAT(site_.JobNow(job).error(), HasSubstr("was created during this restore"));
+  EXPECT_EQ(InfoOf(site_, "p").used().objects(), 0u);
+}
+
 TEST_F(BackupProjectsTest, NoPrefixCatchesTheNamesOfRestoresAndReplicas) {
   Do<ProjectCreateRequest>(site_, "name: 'p' prefix: 're'");
   Run(site_, "kind: RESTORE backup: '" + BackUp(site_) + "' target { name: 'b' }");

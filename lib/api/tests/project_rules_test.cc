@@ -78,6 +78,7 @@ TEST(ProjectRulesTest, ALaterProjectGetsNoRequestsChangesOrJoinTokensOfAFormerOn
   request.mutable_claim()->mutable_restriction()->set_project_id(
       metadata::FindProject(t.cluster.state(), "other")->id());
   EXPECT_EQ(t.cluster.Do(join).status(), absl::OkStatus());
+  EXPECT_THAT(t.Refusal("ProjectDelete", "name: 'other'", ""), HasSubstr("host late revoke"));
 }
 
 TEST(ProjectRulesTest, ATokenForAHostDoesNotConvertALaterOneOfItsName) {

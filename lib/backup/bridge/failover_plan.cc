@@ -64,7 +64,9 @@ class Planner {
       if (!std::ranges::all_of(clusters, is_former)) {
         names.push_back(name);
       } else {
-        plan_.notes.push_back("volume " + name + " is left out, because its project was deleted");
+        plan_.notes.push_back(
+            "volume " + name +
+            " is left out, because its project was deleted, or a later one has its prefix");
       }
     }
     std::vector<Candidate> left;
@@ -145,7 +147,7 @@ class Planner {
     };
     if (!series.error.empty()) doubt(" may have newer backups: ", series.error);
     if (candidate.newest->of_former_project()) {
-      doubt(" is of a project that was deleted, and a later project with its prefix would get it");
+      doubt(" is of a project that was deleted, or a later project has its prefix");
     }
     const BackupInfo* good = NewestThat(series, [](auto& one) { return IsGood(one); });
     const BackupInfo* usable = NewestThat(series, [this](auto& one) { return IsUsable(one); });
@@ -178,7 +180,7 @@ class Planner {
     for (const Series* series : members_[Groups::KeyOf(backup)]) {
       const BackupInfo* newest = NewestThat(*series, [](auto& one) { return !one.unfinished(); });
       const Candidate& member = candidates_.at(newest->volume()).at(ClusterOf(series->name));
-      if (member.series != series) continue;
+      if (member.series != series || newest->of_former_project()) continue;
       if (chosen_.emplace(newest->volume(), nullptr).second) left.push_back(member);
       const BackupInfo* good = NewestThat(*series, [](auto& one) { return IsGood(one); });
       if (good == nullptr || is_of_group(*good) || good->order() < backup.order()) continue;

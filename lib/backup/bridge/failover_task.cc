@@ -1,6 +1,7 @@
 // Fails over: plans, fetches the backups of the plan, then clones their copies under the volumes'
 // names.
 #include <algorithm>
+#include <map>
 #include <set>
 #include <string>
 #include <utility>
@@ -11,6 +12,7 @@
 #include "lib/backup/bridge/failover_plan.h"
 #include "lib/backup/bridge/task.h"
 #include "lib/backup/state/jobs.h"
+#include "lib/backup/state/owners.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 
@@ -56,6 +58,41 @@ absl::StatusOr<const Volume*> FindOccupant(Cluster& cluster, const std::vector<V
   return &*it;
 }
 
+// A volume goes to the project of its name here, which the first site knows nothing of.
+absl::Status AddDoubtsOfProjects(Cluster& cluster, const std::vector<Copy>& copies,
+                                 FailOverPlan& plan) {
+  SP_ASSIGN_OR_RETURN(const ProjectListAnswer projects, cluster.Projects());
+  std::map<std::string, std::string> given_to;  // by series
+  for (const Copy& copy : copies) {
+    const std::string tag = TagValue(copy.snapshot.tags(), kGivenToTag);
+    if (!tag.empty()) given_to[copy.of.series()] = tag;
+  }
+  for (const BackupInfo& info : plan.backups) {
+    const Project& here = ProjectOfName(projects, info.volume()).project();
+    if (here.name().empty()) continue;
+    const std::string& before = given_to[info.series()];
+    const std::string gets = absl::StrCat(", and project ", here.name(), " would get it");
+    if (!info.project().empty() && info.project() != here.name()) {
+      plan.doubts.push_back("volume " + info.volume() + " is of project " + info.project() + gets);
+    } else if (!before.empty() && before != IdentityOf(here)) {
+      plan.doubts.push_back("volume " + info.volume() + " has failed over to a former project" +
+                            gets);
+    }
+  }
+  return absl::OkStatus();
+}
+
+absl::Status NoteWhoGetsIt(Cluster& cluster, const std::string& name, const Copy& copy) {
+  SP_ASSIGN_OR_RETURN(const ProjectListAnswer projects, cluster.Projects());
+  const std::string owner = IdentityOf(ProjectOfName(projects, name).project());
+  if (owner.empty()) return absl::OkStatus();
+  VolumeUpdateRequest update;
+  update.set_name(ByGlobalId(copy.snapshot.global_id()));
+  update.set_snapshot(true);
+  SetTag(*update.mutable_tags(), kGivenToTag, owner);
+  return cluster.Call(update).status();
+}
+
 // Returns the number of the clone.
 absl::StatusOr<uint64_t> CloneCopy(const Slice& slice, const std::string& name, const Copy& copy,
                                    const Volume* occupant) {
@@ -71,6 +108,7 @@ absl::StatusOr<uint64_t> CloneCopy(const Slice& slice, const std::string& name, 
     SP_RETURN_IF_ERROR(slice.cluster.Call(aside).status());
     AddResult(slice.job, absl::StrCat("the former volume ", name, " is now ", aside.rename()));
   }
+  SP_RETURN_IF_ERROR(NoteWhoGetsIt(slice.cluster, name, copy));
   VolumeCreateRequest create;
   if (!name.starts_with('~')) create.set_name(name);
   create.set_parent(ByGlobalId(copy.snapshot.global_id()));
@@ -171,6 +209,7 @@ class FailOverTask final : public Task {
     }
     if (!plan.ok()) return plan;
     plan->doubts.insert(plan->doubts.begin(), failures_.begin(), failures_.end());
+    SP_RETURN_IF_ERROR(AddDoubtsOfProjects(slice.cluster, copies, *plan));
     return plan;
   }
 

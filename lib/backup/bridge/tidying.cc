@@ -145,18 +145,23 @@ absl::Status KeepSendMarks(const Cluster& cluster, Location& location, const Inv
 }
 
 absl::Status MarkFormerProjects(Cluster& cluster, Location& location, const Inventory& inventory) {
-  std::map<uint64_t, std::string> names;
-  for (const Volume& volume : inventory.volumes) names[volume.id()] = volume.name();
+  std::map<uint64_t, const Volume*> volumes;
+  for (const Volume& volume : inventory.volumes) volumes[volume.id()] = &volume;
   std::optional<ProjectListAnswer> projects;
+  // A mark also ends, as when a volume comes back from the trash.
   const auto is_due = [&](const BackupInfo& info) {
-    return !info.of_former_project() && !info.foreign() && IsOfFormerProject(*projects, info);
+    const Volume* volume = volumes[NumberOfSeries(info.series())];
+    return !info.foreign() &&
+           info.of_former_project() != IsOfFormerProject(*projects, info, volume);
   };
   std::vector<std::string> due;
   for (const auto& [name, series] : location.series()) {
     if (!location.IsOwn(name) || series.index.backups().empty()) continue;
     const BackupInfo& newest = *series.index.backups().rbegin();
-    if (IsMetadata(newest) || IsSentBack(newest) || newest.of_former_project()) continue;
-    if (names[NumberOfSeries(name)] == newest.volume()) continue;
+    if (IsMetadata(newest) || IsSentBack(newest)) continue;
+    const Volume* volume = volumes[NumberOfSeries(name)];
+    if (volume != nullptr && volume->name() == newest.volume() && !newest.of_former_project())
+      continue;
     if (!projects) {
       SP_ASSIGN_OR_RETURN(projects, cluster.Projects());
     }
@@ -165,7 +170,7 @@ absl::Status MarkFormerProjects(Cluster& cluster, Location& location, const Inve
   for (const std::string& name : due) {
     SP_ASSIGN_OR_RETURN(Location::Change change, location.BeginChange(name));
     for (BackupInfo& info : *change.series.index.mutable_backups()) {
-      if (is_due(info)) info.set_of_former_project(true);
+      if (is_due(info)) info.set_of_former_project(!info.of_former_project());
     }
     SP_RETURN_IF_ERROR(location.Commit(change, /*job=*/nullptr));
   }

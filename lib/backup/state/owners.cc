@@ -18,6 +18,12 @@ absl::Status CheckProjectOfJob(const ProjectListAnswer& projects, const BackupJo
   const auto is_it = [&](const ProjectInfo& one) {
     return one.project().name() == job.project() && one.project().id() == job.project_id();
   };
+  const Project& now = ProjectOfName(projects, job.request().target().name()).project();
+  if (now.id() != 0 && now.name() != job.project()) {
+    return absl::AbortedError(absl::StrCat("project ", now.name(),
+                                           " was created during this restore, and has the prefix "
+                                           "of its name; cancel the job, and restore again"));
+  }
   if (job.project().empty() || std::ranges::any_of(projects.projects(), is_it)) {
     return absl::OkStatus();
   }
@@ -26,13 +32,23 @@ absl::Status CheckProjectOfJob(const ProjectListAnswer& projects, const BackupJo
 }
 
 // The ids of projects and snapshots are taken from one counter.
-bool IsOfFormerProject(const ProjectListAnswer& projects, const BackupInfo& info) {
+bool IsOfFormerProject(const ProjectListAnswer& projects, const BackupInfo& info,
+                       const Volume* volume) {
+  const Project& now = ProjectOfName(projects, info.volume()).project();
+  if (volume != nullptr && (volume->name() == info.volume() ||
+                            (!now.name().empty() && volume->project() == now.name()))) {
+    return false;
+  }
   const uint64_t taken = SnapshotNumberOf(info.order());
   const auto had_it = [&](const ProjectInfo& one) {
     return one.project().name() == info.project() && one.project().id() < taken;
   };
-  if (!info.project().empty()) return std::ranges::none_of(projects.projects(), had_it);
-  return ProjectOfName(projects, info.volume()).project().id() > taken;
+  return now.id() > taken ||
+         (!info.project().empty() && std::ranges::none_of(projects.projects(), had_it));
+}
+
+std::string IdentityOf(const Project& project) {
+  return project.name().empty() ? "" : absl::StrCat(project.name(), ":", project.id());
 }
 
 }  // namespace storpool::backup

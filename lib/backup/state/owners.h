@@ -13,9 +13,13 @@ namespace storpool::backup {
 
 // The one whose prefix the name has; without a name if there is none.
 const ProjectInfo& ProjectOfName(const ProjectListAnswer& projects, const std::string& name);
-// kAborted if the project that a restore was for has been deleted.
+// kAborted if a restore would now serve another project than when its job was created.
 absl::Status CheckProjectOfJob(const ProjectListAnswer& projects, const BackupJob& job);
-// Of an own backup whose volume is gone or renamed: whether its name is no longer its project's.
-bool IsOfFormerProject(const ProjectListAnswer& projects, const BackupInfo& info);
+// Of an own backup: whether its project is gone, or a later one has the prefix of its name.
+// `volume` is what it was made of, or nullptr if that is gone.
+bool IsOfFormerProject(const ProjectListAnswer& projects, const BackupInfo& info,
+                       const Volume* volume);
+// "acme:17"; empty for none.
+std::string IdentityOf(const Project& project);
 
 }  // namespace storpool::backup

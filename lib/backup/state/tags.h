@@ -33,6 +33,8 @@ inline constexpr char kCopyTimeTag[] = "backup-time";
 inline constexpr char kFollowedTag[] = "backup-from";  // the key of the location
 inline constexpr char kCopyVolumeTag[] = "backup-volume";
 inline constexpr char kCopyGroupTag[] = "backup-group";
+// The project that has got a clone of it in a failover (owners.h).
+inline constexpr char kGivenToTag[] = "backup-given-to";
 inline constexpr char kCopyGroupSizeTag[] = "backup-group-size";
 
 // On volumes that the bridge writes: the id of a job, or the series that is followed.

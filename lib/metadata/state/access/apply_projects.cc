@@ -80,6 +80,7 @@ void PutProject(Records& r, const Project& project, Outcome& out) {
 void PutWithOwner(Records& r, Volume volume, const std::string& project, Outcome& out) {
   const uint64_t id = volume.id();
   SetOwner(r, project, volume);
+  EndFormerReservations(r, id);
   r.volumes.Put(id, std::move(volume));
   TouchVolume(r, id, out);
   BumpGeneration(r, out);

@@ -10,6 +10,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/access/restricted_hosts.h"
 #include "lib/metadata/state/core/versions.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/iscsi/iscsi.h"
@@ -46,10 +47,10 @@ class Remainder {
     });
     for (const Volume* volume : volumes) AddVolume(*volume);
     for (const auto& [key, host] : r.hosts.all()) {
-      if (host.project() == project) AddToTakeOut("host", host.name());
+      if (host.project() == project) AddHost(host);
     }
     for (const IscsiInitiator& initiator : IscsiOf(r).initiators()) {
-      if (initiator.project() == project) AddToTakeOut("initiator", initiator.name());
+      if (initiator.project() == project) AddInitiator(initiator.name());
     }
   }
 
@@ -77,9 +78,30 @@ class Remainder {
     ++objects_;
     AddLine(std::move(line));
   }
-  void AddToTakeOut(const char* kind, const std::string& name) {
-    AddObject(remedy::Make(absl::StrCat(kind, " ", name, kRun),
-                           {{"storpoolctl project $0 remove $1 $2", project_, kind, name}}));
+
+  // The tenant has the token of a restricted host, and knows the name and secret of an initiator.
+  void AddHost(const Host& host) {
+    if (host.has_restriction() && !IsRevoked(r_, host)) {
+      AddLine(remedy::Make("host " + host.name() + " has a token" + kRun,
+                           {{"storpoolctl host $0 revoke", host.name()}}));
+    }
+    AddObject(remedy::Make("host " + host.name() + kRun,
+                           {{"storpoolctl project $0 remove host $1", project_, host.name()}}));
+  }
+  void AddInitiator(const std::string& name) {
+    for (const NamedExport& one : ExportsOf(IscsiOf(r_))) {
+      if (one.initiator == name && r_.volumes.Find(one.volume)->project() != project_)
+        AddExport(one);
+    }
+    AddObject(remedy::Make("initiator " + name + kRun,
+                           {{"storpoolctl iscsi config initiator $0 delete", name}}));
+  }
+  void AddExport(const NamedExport& one) {
+    const Volume& volume = *r_.volumes.Find(one.volume);
+    AddLine(
+        remedy::Make(Called(volume) + " is exported" + kRun,
+                     {{"storpoolctl iscsi config unexport initiator $0 portalGroup $1 volume $2",
+                       one.initiator, one.portal_group, NameOf(volume)}}));
   }
 
   void AddVolume(const Volume& volume) {
@@ -105,11 +127,7 @@ class Remainder {
 
   void AddWhatBlocksDeletion(const Volume& volume, const char* kind, const std::string& name) {
     for (const NamedExport& one : ExportsOf(IscsiOf(r_))) {
-      if (one.volume != volume.id()) continue;
-      AddLine(
-          remedy::Make(Called(volume) + " is exported" + kRun,
-                       {{"storpoolctl iscsi config unexport initiator $0 portalGroup $1 volume $2",
-                         one.initiator, one.portal_group, name}}));
+      if (one.volume == volume.id()) AddExport(one);
     }
     if (!CheckNoTarget(r_, volume).ok()) {
       AddLine(remedy::Make(Called(volume) + " is a target" + kRun,

@@ -8,6 +8,7 @@
 #include "lib/metadata/state/cluster/hosts.h"
 #include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/iscsi/iscsi.h"
 #include "lib/metadata/state/volumes/volume_limits.h"
 
 namespace storpool::metadata {
@@ -87,6 +88,13 @@ void SetOwner(const Records& r, const std::string& project, Volume& volume) {
   volume.clear_admin_tags();
   if (project.empty() || volume.snapshot() || !HasProjectRules(r)) return;
   for (const Tag& tag : volume.tags()) volume.add_admin_tags(tag.name());
+}
+
+void EndFormerReservations(Records& r, uint64_t volume) {
+  if (!HasProjectRules(r) || !r.reservations.contains(volume)) return;
+  if (!std::ranges::contains(ExportsOf(IscsiOf(r)), volume, &NamedExport::volume)) {
+    r.reservations.Erase(volume);
+  }
 }
 
 absl::Status FitOwnerToName(const Records& r, uint64_t size_bytes, Volume& volume) {

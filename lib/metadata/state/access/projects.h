@@ -34,6 +34,8 @@ absl::Status CheckNameFitsOwner(const Records& r, const Volume& volume);
 
 // The tags that it has so far were not set by this project.
 void SetOwner(const Records& r, const std::string& project, Volume& volume);
+// When it gets another owner: the SCSI reservations of initiators that have lost it end.
+void EndFormerReservations(Records& r, uint64_t volume);
 // After a rename. One without a project joins that of its name.
 absl::Status FitOwnerToName(const Records& r, uint64_t size_bytes, Volume& volume);
 // After MergeTags(changes, volume). A schedule's snapshots count by who has set the tags.

@@ -127,6 +127,7 @@ absl::Status Apply(Records& r, const UpdateVolume& c, Outcome& out) {
   SP_RETURN_IF_ERROR(ChangePlace(r, c, volume, out));  // the last that may fail
   Resize(r, volume, size_bytes, out);
   if (volume.SerializeAsString() == found->SerializeAsString()) return absl::OkStatus();
+  if (volume.project() != found->project()) EndFormerReservations(r, volume.id());
   r.volumes.Put(volume.id(), volume);
   TouchVolume(r, volume.id(), out);
   BumpGeneration(r, out);
