@@ -148,14 +148,29 @@ class ProjectsHistory {
         EXPECT_EQ(ProjectScan(records()).uses[name], ProjectScan::Amounts()) << name;
       }
       Try("ProjectUpdate", "name: '", name, "' settings { all_templates: true objects: ", 4 + 3 * i,
-          " volume_bytes: 10000000000 snapshot_bytes: 10000000000 }");
+          " volume_bytes: 10000000000 snapshot_bytes: ",
+          random_.OneIn(1, 3) ? 1500000 : 10000000000, " }");
       Try("TokenCreate", of, "name: 'of-", name, "' role: ACCESS_ROLE_OPERATE");
       Try("ProjectAssign", of, "host: 'host", i, "'");
       Try("IscsiChange", "commands { create_initiator { initiator: 'iqn.2020-01.a:", i, "' } }");
       Try("ProjectAssign", of, "initiator: 'iqn.2020-01.a:", i, "'");
       Try("VolumeCreate", "name: '", name, "-a' template_name: 't' size_bytes: 1048576");
       if (random_.OneIn(1, 2)) Try("IscsiChange", "commands { create_target: '", name, "-a' }");
+      if (random_.OneIn(1, 2)) Enroll(name);
     }
+  }
+
+  // With the tenant's token.
+  void Enroll(const std::string& project) {
+    VolumeUpdateRequest update;
+    update.set_name(project + "-a");
+    backup::SetTag(*update.mutable_tags(), "vc-policy", "a");
+    const auto visitor = std::make_shared<metadata::Visitor>();
+    visitor->set_key(metadata::Visitor::TOKEN);
+    for (const auto& [key, record] : records().tokens.all()) {
+      if (record.token().name() == "of-" + project) visitor->set_token_digest(record.digest());
+    }
+    cluster().Call(update, metadata::Caller().As(visitor)).IgnoreError();
   }
 
   void BeforeCall(const metadata::Caller& caller) {
@@ -231,11 +246,13 @@ class ProjectsHistory {
   void Remove(const std::string& name) {
     cluster().Repair();
     if (metadata::FindProject(records(), name) == nullptr) return;
+    Try("SettingsUpdate", "settings { trash_retention_seconds: 3600 }");
+    if (random_.OneIn(1, 2)) Try("VolumeDelete", "name: '", name, "-a'");
     cli::RealProgram program(cluster().fake(), cluster().admin());
     const std::string remove = absl::StrCat("project ", name, " delete ", name);
     std::string said;
     for (int round = 0; round < 20; ++round) {
-      if (program.Run(remove) == 0) return void(++seen_["removed"]);
+      if (program.Run(remove) == 0) return void(++seen_["ProjectDelete"]);
       const std::string refusal = program.err.str();
       said += refusal;
       static const std::regex command("run 'storpoolctl (.*)'\n");
@@ -297,9 +314,10 @@ TEST(ProjectsHistoryTest, TheRulesHoldAndEveryProjectCanBeRemoved) {
     SCOPED_TRACE(absl::StrCat("seed ", seed));
     calls += ProjectsHistory(seed, /*prints=*/false, seen).Run();
     if (HasFailure()) return;
+    std::cout << calls << " calls; unreached: " << testing::PrintToString(Unreached(seen))
+              << std::endl;
   }
   EXPECT_EQ(Unreached(seen), std::set<std::string>());
-  std::cout << calls << " calls, " << seen["removed"] << " projects removed" << std::endl;
 }
 
 }  // namespace

@@ -159,7 +159,6 @@ TEST_F(BackupProjectsTest, AFailoverBringsAdoptedVolumesAndNoFormerMemberOfAGrou
   Do<VolumeDeleteRequest>(site_, "name: 'q-db'");
   Pass(site_);
   Do<VolumeUndeleteRequest>(site_, "name: 'q-db' rename: 'q-renamed'");
-  Pass(site_);
   BackupSite second(2, "bbbbbbbb-2", target_.objects());
   target_.Connect(second, {});
   Run(second, "kind: FAIL_OVER");

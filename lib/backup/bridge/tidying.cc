@@ -148,7 +148,7 @@ absl::Status MarkFormerProjects(Cluster& cluster, Location& location, const Inve
   std::map<uint64_t, const Volume*> volumes;
   for (const Volume& volume : inventory.volumes) volumes[volume.id()] = &volume;
   std::optional<ProjectListAnswer> projects;
-  // A mark also ends, as when a volume comes back from the trash.
+  // A mark also ends, as when a volume is given to the later project.
   const auto is_due = [&](const BackupInfo& info) {
     const Volume* volume = volumes[NumberOfSeries(info.series())];
     return !info.foreign() &&
@@ -167,7 +167,13 @@ absl::Status MarkFormerProjects(Cluster& cluster, Location& location, const Inve
     }
     if (is_due(newest)) due.push_back(name);
   }
+  if (due.empty()) return absl::OkStatus();
+  // Only now, because the nodes must count its space.
+  SP_ASSIGN_OR_RETURN(const TrashListAnswer trash, cluster.Call(TrashListRequest()));
+  for (const TrashListAnswer::One& one : trash.volumes())
+    volumes[one.volume().id()] = &one.volume();
   for (const std::string& name : due) {
+    if (std::ranges::none_of(location.series().at(name).index.backups(), is_due)) continue;
     SP_ASSIGN_OR_RETURN(Location::Change change, location.BeginChange(name));
     for (BackupInfo& info : *change.series.index.mutable_backups()) {
       if (is_due(info)) info.set_of_former_project(!info.of_former_project());
