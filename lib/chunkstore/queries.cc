@@ -162,7 +162,7 @@ void ChunkStoreImpl::CountLayers(LayerCounter* counter) const {
         std::ranges::binary_search(counter->chains, chunk->chain)) {
       MarkUncertain(core_.state.uncertain(), chunk->name, counter);
       const bool has_ended = CountChunk(index, *chunk, until_step, counting_, counter);
-      if (priority_min != 0 && !counter->marking->marks.empty() &&
+      if (counter->marking && priority_min != 0 && !counter->marking->marks.empty() &&
           counter->marking->marks.rbegin()->first / kStripsPerChunk == counter->next.value()) {
         counter->marking->sample[counter->next] = sampled;
       }

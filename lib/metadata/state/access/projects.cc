@@ -62,7 +62,7 @@ std::string OwnerOfName(const Records& r, std::string_view name) {
 absl::StatusOr<std::string> OwnerOfNew(const Records& r, std::string_view name,
                                        const std::string& asked) {
   if (!r.project.empty()) return r.project;
-  const std::string of_name = OwnerOfName(r, name);
+  std::string of_name = OwnerOfName(r, name);
   if (asked.empty()) return of_name;
   if (FindProject(r, asked) == nullptr) return NoProject(asked);
   if (of_name.empty() || of_name == asked) return asked;
