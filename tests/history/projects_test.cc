@@ -7,7 +7,7 @@
 #include <cstdlib>
 #include <iostream>
 #include <map>
-#include <optional>
+#include <memory>
 #include <regex>
 #include <set>
 #include <string>
@@ -184,7 +184,7 @@ class ProjectsHistory {
   }
 
   void Scan() {
-    scan_.emplace(records());
+    scan_ = std::make_unique<ProjectScan>(records());
     scanned_version_ = cluster().state().version();
     EXPECT_EQ(scan_->faults, std::set<std::string>());
     for (const auto& [name, key] : records().project_names) {
@@ -205,7 +205,7 @@ class ProjectsHistory {
     if (scanned_version_ == cluster().state().version()) return;
     SCOPED_TRACE(
         absl::StrCat(tenant_, " ", request.GetTypeName(), " ", request.ShortDebugString()));
-    ProjectScan before = *std::move(scan_);
+    ProjectScan before = std::move(*scan_);
     Scan();
     const Project* own = metadata::FindProject(records(), tenant_);
     if (own == nullptr) return;
@@ -272,7 +272,7 @@ class ProjectsHistory {
   Counts& seen_;  // successes by method, refusals by their text, and remedies
   int calls_ = 0;
   std::string tenant_;  // of the current call
-  std::optional<ProjectScan> scan_;
+  std::unique_ptr<ProjectScan> scan_;
   uint64_t scanned_version_ = 0;
 };
 
