@@ -53,7 +53,8 @@ TEST(ProjectRulesTest, WatchersHearNothingOfAnUndoneCommand) {
   const uint64_t version = t.cluster.state().version();
   const std::string cluster = t.cluster.state().cluster().SerializeAsString();
   EXPECT_THAT(t.Refusal("VolumeCreate", NewVolume("acme-b")), HasSubstr("objectQuota"));
-  EXPECT_THAT(t.cluster.state().records().history.After(version, 10).value(), testing::IsEmpty());
+  EXPECT_THAT(t.cluster.state().records().history.After(version, 10),
+              testing::Optional(testing::IsEmpty()));
   EXPECT_EQ(t.cluster.state().cluster().SerializeAsString(), cluster);
 }
 
