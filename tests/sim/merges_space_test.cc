@@ -222,6 +222,18 @@ TEST_F(MergesTest, AShorterRowIsMergedIfTheWholeDoesNotFit) {
   EXPECT_EQ(copied_bytes_, 0u);
 }
 
+TEST_F(MergesTest, AnImageIsUpdatedAHundredTimesWithoutRoomForItsCopy) {
+  CreateFull("image0");
+  Freeze("image0");
+  room_blocks_ = kBlocks / 10;
+  scene_.Run(2);
+  for (uint32_t generation = 1; generation <= 100; ++generation) {
+    ASSERT_NO_FATAL_FAILURE(Update(generation)) << generation;
+    scene_.Run(1);
+  }
+  ExpectAllRight();
+}
+
 TEST_F(MergesTest, ARebaseCountsTheCopyOfItsOwnMove) {
   AddTemplate("other");
   CreateLarge("db");

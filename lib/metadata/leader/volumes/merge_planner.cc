@@ -18,13 +18,14 @@ constexpr int64_t kPausePerMeasurement = 100;
 constexpr Duration kPauseMin = Duration::Seconds(3);
 constexpr Duration kPauseMax = Duration::Seconds(600);
 
-// Lineages that have just one parent too many. A move's last parent goes by itself.
+// Lineages that have just one parent too many, or a multiple of that number, since there may be no
+// room to shorten the far part of a row. A move's last parent goes by itself.
 std::vector<uint64_t> FindTooDeep(const Records& r) {
   std::map<uint64_t, uint32_t> depths;
   std::vector<uint64_t> found;
   for (const auto& [parent, layer, lineage] : r.clones) {  // Parents have the lower ids.
     const uint32_t depth = depths[lineage] = depths[parent] + 1;
-    if (depth != kForeignParentsAtRestMax + 1) continue;
+    if (depth % (kForeignParentsAtRestMax + 1) != 0) continue;
     const FillRecord* fill = r.fills.Find(lineage);
     const auto clone = r.clones.lower_bound({lineage, 0, 0});
     const bool has_clones = clone != r.clones.end() && std::get<0>(*clone) == lineage;
@@ -124,7 +125,10 @@ bool MergePlanner::MayBegin(uint64_t lineage) const {
 
 void MergePlanner::OnMeasured(Candidate& candidate, std::span<const MergeGauge::Amounts> amounts) {
   const Records& r = state_.records();
-  if (candidate.basis.reason == ParentMerge::SPACE) amounts = RowWorthMerging(amounts);
+  const auto due_part_of = [&](std::span<const MergeGauge::Amounts> row) {
+    return candidate.basis.reason == ParentMerge::SPACE ? RowWorthMerging(row) : row;
+  };
+  amounts = due_part_of(amounts);
   candidate.short_disk = 0;
   candidate.lacks_mirrors = false;
   if (amounts.empty()) {
@@ -137,9 +141,9 @@ void MergePlanner::OnMeasured(Candidate& candidate, std::span<const MergeGauge::
                              SumOf(row).copied_bytes);
   };
   candidate.short_disk = disk_short_for(amounts);
-  // A shorter row may fit, and free space.
+  // A shorter row may fit, and still free space or reduce the depth.
   while (candidate.short_disk != 0) {
-    amounts = RowWorthMerging(amounts.first(amounts.size() - 1));
+    amounts = due_part_of(amounts.first(amounts.size() - 1));
     if (amounts.empty()) break;
     if (disk_short_for(amounts) == 0) candidate.short_disk = 0;
   }

@@ -33,7 +33,7 @@ void SetBaseBeneath(const Records& r, const MergedLayers& layers, ParentMerge& m
 // What to merge into which lineage. It is 0 if there is nothing.
 // Of all parents in a row that only this lineage needs.
 BeginMerge MergeOfPrivateParents(const Records& r, uint64_t lineage);
-// For a lineage that has just one parent too many.
+// For a lineage that has too many parents.
 BeginMerge MergeForDepth(const Records& r, uint64_t lineage);
 
 // An unfinished move writes the lineage, or could return through it.
