@@ -63,6 +63,7 @@ class ProjectTest(TenantTest):
         self.ctl("volume plain create size 32M")
         worker = self.join("cluster token restricted project acme")
         self.assert_has_no_secret(worker)
+        self.assertNotIn("behind metadata's", self.tries("doctor").stdout)
         self.assertIn(", with metadata at ", self.ctl(
             f"--dry-run cluster renumber directory {worker.directory}", worker))
         self.assertIn("restricted host",

@@ -175,14 +175,15 @@ absl::Status RestrictedLink::ScreenSubscribe(const Subscribe& message) const {
 
 void RestrictedLink::ScreenHeartbeat(Heartbeat& message) const {
   const uint32_t client = host()->restriction().client();
+  message.clear_disks();
+  message.mutable_security()->clear_disks();
+  if (!message.has_activity()) return;  // An empty one would report an idle client, in 1970.
   auto& volumes = *message.mutable_activity()->mutable_volumes();
   const auto is_foreign = [&](const Activity::OfVolume& one) {
     return !context_.state.attachments().contains({one.volume(), client});
   };
   volumes.erase(std::remove_if(volumes.begin(), volumes.end(), is_foreign), volumes.end());
   message.mutable_activity()->clear_disks();
-  message.clear_disks();
-  message.mutable_security()->clear_disks();
 }
 
 void RestrictedLink::Send(const FromMetadata& message) {
