@@ -205,6 +205,7 @@ typedef struct sp_disk_status {
 
 typedef int (*sp_disk_status_visitor)(void* context, const sp_disk_status* disk);
 
+/* A project's token learns only the ID, state and space of each disk. */
 int sp_disk_status_list(sp_cluster* cluster, sp_disk_status_visitor visit, void* context);
 
 /* Starts to move the disk's data to other disks, or with `drain` 0 cancels that. */

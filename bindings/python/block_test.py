@@ -209,6 +209,19 @@ class BlockTest(unittest.TestCase):
             next(one for one in watch
                  if one.type == "finding-ended" and one.finding.kind == "disk-ejected")
 
+    def test_a_tenant_is_refused_the_figures_of_the_cluster(self):
+        self.daemons.ctl("project", "acme", "create", "quota", "1G", "template", "t")
+        token = self.daemons.ctl("token", "acme", "create", "role", "read", "project", "acme")
+        authority = os.path.join(self.site, "authority.pem")
+        with open(authority, "w", encoding="ascii") as file:
+            file.write(self.daemons.ctl(f"--cluster={self.daemons.cluster_file}",
+                                        "access", "authority"))
+        with self.block.connect(metadata=self.daemons.metadata_address, authority=authority,
+                                token=token.strip()) as tenant:
+            for call in (tenant.space, tenant.load):
+                self.assertRaisesRegex(self.block.AccessDeniedError, "project acme", call)
+            self.assertGreater(tenant.space("t").available, 0)
+
     def test_what_if(self):
         self.assertTrue(self.cluster.what_if().survives)
         outcome = self.cluster.what_if(disks=[disk.id for disk in self.cluster.disks()])

@@ -3,6 +3,7 @@
 #include <map>
 #include <string>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "lib/health/findings.h"
 #include "lib/metadata/state/access/metadata_use.h"
@@ -32,6 +33,22 @@ absl::Status CheckMetadataUse(const metadata::Records& r) {
                                             " bytes of metadata, not ", counted));
   }
   return absl::OkStatus();
+}
+
+// Project c cannot get the host on which the load uses volume v of project v.
+absl::Status CheckJoinIsRefused(Cluster& cluster) {
+  const metadata::State& state = cluster.metadata().leader().state();
+  const metadata::ClientRecord* client = state.FindClient(1);
+  if (client == nullptr || client->host().empty() ||
+      !state.attachments().contains({state.FindVolume("v")->id(), 1})) {
+    return absl::OkStatus();
+  }
+  ProjectAssignRequest request;
+  request.set_project("c");
+  request.set_host(client->host());
+  const absl::Status outcome = RunCommand(cluster, request);
+  if (absl::StrContains(outcome.message(), "of project v")) return absl::OkStatus();
+  return absl::InternalError("two projects were to be joined: " + outcome.ToString());
 }
 
 }  // namespace
@@ -74,6 +91,7 @@ absl::Status CheckProjectRules(Cluster& cluster) {
   if (!findings.all().empty()) return absl::InternalError(findings.all().front().text());
   const uint64_t objects = state.records().UseOf("v").all.objects();
   if (objects == 0 || !state.FindVolume("v", /*snapshot=*/false).ok()) return absl::OkStatus();
+  SP_RETURN_IF_ERROR(CheckJoinIsRefused(cluster));
   ProjectUpdateRequest quota;
   quota.set_name("v");
   quota.mutable_settings()->set_objects(1);

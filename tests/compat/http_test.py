@@ -187,6 +187,7 @@ class HttpTest(unittest.TestCase):
         self.addCleanup(setattr, self.api, "token", self.api.token)
         self.api.token = make_token(self.cluster, "pve", "operate", "pve")
         self.assertEqual(self.api.data("GET", "ServicesList")["clusterStatus"], "running")
+        self.assertIn("belongs to project pve", self.api.error("GET", "FaultSetsList")["descr"])
         disks = self.api.data("GET", "DisksList")
         group = self.api.data("GET", "PlacementGroupDescribe/default")["disks"]
         self.assertEqual([disks[str(disk)]["agCount"] for disk in group],

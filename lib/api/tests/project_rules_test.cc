@@ -161,6 +161,25 @@ TEST(ProjectRulesTest, ATransientSnapshotChangesItsOwnerWithItsClone) {
   EXPECT_EQ(t.cluster.state().records().UseOf("other").all.objects(), 2u);
 }
 
+TEST(ProjectRulesTest, ReservationsEndWhenTheirVolumeGetsAnotherOwner) {
+  Tenants t;
+  t.Must("VolumeCreate", NewVolume("plain"));
+  t.Must("Attach", "volume: 'plain' client: 1");
+  const metadata::Records& r = t.cluster.state().records();
+  const uint64_t volume = r.names.at("plain");
+  metadata::Command command;
+  KeepReservations& keep = *command.mutable_keep_reservations();
+  keep.set_volume(volume);
+  keep.set_client(1);
+  keep.set_generation(r.attachments.Find({volume, 1})->attachment().generation());
+  keep.mutable_reservations()->add_registrations()->set_initiator("former");
+  ASSERT_EQ(t.cluster.Do(command).status(), absl::OkStatus());
+  t.Must("Detach", "volume: 'plain' client: 1");
+  ASSERT_TRUE(r.reservations.contains(volume));
+  t.Must("ProjectAssign", "project: 'other' volume: 'plain'");
+  EXPECT_FALSE(r.reservations.contains(volume));
+}
+
 TEST(ProjectRulesTest, ACloneOfAnAttachedVolumeKnowsWhoSetItsTags) {
   Tenants t;
   t.Must("VolumeCreate", NewVolume("acme-a"));

@@ -64,6 +64,7 @@ class Cluster:
         return [read(Work, one) for one in self.call("GovernorStatus")["work"]]
 
     def disks(self) -> list[Disk]:
+        """A project's token learns only `id`, `state`, `capacity`, `used` and `available`."""
         return [read(Disk, one) for one in self.call("DiskList")["disks"]]
 
     def drain_disk(self, disk: int, drain: bool = True) -> None:
