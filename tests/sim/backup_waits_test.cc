@@ -237,6 +237,18 @@ TEST_F(BackupWaitsTest, ACancelledGroupKeepsEveryLaterFailBackFromOlderChanges) 
   }
 }
 
+TEST_F(BackupWaitsTest, ASendBackBeginsAgainIfItsVolumeLeavesItsParentMeanwhile) {
+  Do<ClusterLevelRaiseRequest>(second_, "");
+  const BackupJob job = BeginSecondSendBack();
+  Do<VolumeRebaseRequest>(second_, "name: 'big'");
+  second_.cluster().world().RunFor(Duration::Seconds(10));
+  const BackupJob ended = Await(second_, job, kStalled);
+  EXPECT_EQ(ended.state(), BackupJob::DONE) << ended.error();
+  EXPECT_THAT(ended.results(), testing::Contains(HasSubstr("all of volume big is sent")));
+  Run(site_, "kind: FAIL_BACK volumes: 'big'");
+  EXPECT_TRUE(site_.Read("big") == content_);
+}
+
 TEST_F(BackupWaitsTest, AFailBackWaitsForASendBackThatIsQueued) {
   const BackupJob early = BeginSecondSendBack();
   second_.Change("big", backup::Transfer::Op::kWrite, content_);

@@ -126,8 +126,13 @@ class UploadTask final : public Task {
         .open_parent = [&] { return OpenParent(slice, SnapshotIdOf(manifest.since()), parent); },
         .origin = origin_,
         .should_stop = [&] { return slice.IsOver(); }};
-    SP_ASSIGN_OR_RETURN(const bool finished, UploadAndCommit(slice, change, options, manifest));
-    if (!finished) return false;
+    const absl::StatusOr<bool> finished = UploadAndCommit(slice, change, options, manifest);
+    if (absl::IsInvalidArgument(finished.status()) && !origin_.empty() &&
+        absl::IsInvalidArgument(CheckDescendsFrom(slice, origin_))) {
+      snapshot_.reset();  // A merge has separated it from its origin: it begins again, whole.
+      return false;
+    }
+    if (!finished.ok() || !*finished) return finished;
     parent.reset();
     snapshot_.reset();
     if (!slice.FinishItem()) return false;
@@ -235,10 +240,11 @@ class UploadTask final : public Task {
     const absl::Status descends = CheckDescendsFrom(slice, origin_);
     if (!descends.ok() && !absl::IsInvalidArgument(descends)) return descends;
     if (fault.empty() && descends.ok()) return absl::OkStatus();
-    AddResult(slice.job,
-              absl::StrCat("all of volume ", info_.volume(), " is sent, because ",
-                           fault.empty() ? "it was moved, rebased or reverted after the failover"
-                                         : "what it has failed over to is lost: " + fault));
+    AddResult(
+        slice.job,
+        absl::StrCat("all of volume ", info_.volume(), " is sent, because ",
+                     fault.empty() ? "it was moved, rebased, reverted or merged after the failover"
+                                   : "what it has failed over to is lost: " + fault));
     info_.clear_origin_id();
     origin_.clear();
     return absl::OkStatus();
