@@ -216,7 +216,7 @@ std::string Table::Row(const std::vector<Cell>& cells, const std::vector<Slot>& 
 std::string Table::LeftOut(size_t columns, const std::vector<Slot>& slots) const {
   std::vector<std::string> titles;
   for (size_t i = 0; i < columns_.size(); ++i) {
-    const bool spared = columns_[i].spare > 0 && !SaysNothing(i) &&
+    const bool spared = columns_[i].spare > 0 && Exists(i) && !SaysNothing(i) &&
                         std::ranges::find(slots, i, &Slot::column) == slots.end();
     if (spared) titles.push_back(columns_[i].title);
   }

@@ -71,6 +71,11 @@ TEST(Table, HasOneLineARowWhereColumnsCanBeSpared) {
   EXPECT_NE(text.find("columns that do not fit: "), std::string::npos) << text;
 }
 
+TEST(Table, DoesNotMissAColumnThatNoRowHas) {
+  const Table table({{"name"}, {.title = "project", .shown = Table::Shown::kIfAny, .spare = 1}});
+  EXPECT_EQ(table.Text(0), "--------\n| name |\n--------\n");
+}
+
 TEST(Table, BreaksTitlesBetweenWords) {
   Table table({{"name"}, {"place head", kRight}, {"client generation", kRight}});
   table.AddRow({"a", "hdd", "7"});
