@@ -1,4 +1,6 @@
 // template ...
+#include <algorithm>
+
 #include "absl/strings/str_cat.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/policy.h"
@@ -70,6 +72,8 @@ absl::StatusOr<Output> ShowTemplates(Session& session, const Arguments& argument
        {.title = "avail. head", .align = Align::kRight, .spare = 6},
        {.title = "avail. all", .align = Align::kRight, .spare = 6},
        {.title = "avail. tail", .align = Align::kRight, .spare = 6}});
+  const bool knows_stored = std::ranges::any_of(answer->templates(), &TemplateInfo::stored_bytes) ||
+                            CheckSeesCluster(session).ok();
   json::Json data = json::Json::array();
   for (const TemplateInfo& info : answer->templates()) {
     data.push_back(json::TemplateStatus(info));
@@ -78,7 +82,8 @@ absl::StatusOr<Output> ShowTemplates(Session& session, const Arguments& argument
                   absl::StrCat(t.replication()), absl::StrCat(info.volumes()),
                   absl::StrCat(info.snapshots(), "/", info.snapshots_removing()),
                   SizeCell(info.volumes_size_bytes()), SizeCell(info.capacity_bytes()),
-                  SizeCell(info.free_bytes()), SizeCell(info.stored_bytes()),
+                  SizeCell(info.free_bytes()),
+                  knows_stored ? SizeCell(info.stored_bytes()) : Cell("-"),
                   SizeCell(info.place_head().free_bytes()), SizeCell(info.place_all().free_bytes()),
                   SizeCell(info.place_tail().free_bytes())});
   }

@@ -95,24 +95,24 @@ void Admin::Call(const IscsiListRequest&, Done<IscsiListAnswer> done) {
 void Admin::Call(const IscsiChangeRequest& request, Done<ChangeAnswer> done) {
   metadata::Command command;
   *command.mutable_change_iscsi() = request;
-  NameRequest(done.caller(), command);
   auto is_in_force = [this, volumes = VolumesIn(request, state())](const metadata::State& now,
                                                                    const metadata::LiveView&) {
     return leader_.controllers().AllFollow() &&
            std::ranges::none_of(volumes, [&now](uint64_t id) { return IsChangingHands(id, now); });
   };
-  Change(std::move(command),
-         [this, is_in_force, done = std::move(done)](absl::StatusOr<ChangeAnswer> answer) mutable {
-           if (!answer.ok()) return done(answer.status());
-           metadata::Caller caller = done.caller();
-           auto report = [answer = *std::move(answer),
-                          done = std::move(done)](const absl::Status& waited) mutable {
-             if (!waited.ok())
-               answer.set_info("the change is saved but not yet applied everywhere; see status");
-             done(std::move(answer));
-           };
-           leader_.WaitUntil(is_in_force, kAnswerTime, std::move(report), std::move(caller));
-         });
+  const metadata::Caller caller = done.caller();
+  auto wait = [this, is_in_force, caller,
+               done = std::move(done)](absl::StatusOr<ChangeAnswer> answer) mutable {
+    if (!answer.ok()) return done(answer.status());
+    auto report = [answer = *std::move(answer),
+                   done = std::move(done)](const absl::Status& waited) mutable {
+      if (!waited.ok())
+        answer.set_info("the change is saved but not yet applied everywhere; see status");
+      done(std::move(answer));
+    };
+    leader_.WaitUntil(is_in_force, kAnswerTime, std::move(report), caller);
+  };
+  Change(std::move(command), {std::move(wait), caller});
 }
 
 health::Findings Admin::OfIscsi() const {

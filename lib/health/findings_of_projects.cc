@@ -97,6 +97,18 @@ void AddUncounted(const metadata::Records& r, Findings& findings) {
   }
 }
 
+void AddBlocked(const Project& project, Findings& findings) {
+  const std::string& name = project.name();
+  findings
+      .Add(Finding::WARNING, "project-blocked", "project " + name,
+           absl::StrCat("project ", name, " exceeds a quota, and can create and grow nothing"))
+      .Because("scheduled snapshots or a restore count against it, which only an admin can delete")
+      .Until("its use fits its quotas")
+      .Remedy(
+          "see what it uses, and raise that quota or delete snapshots",
+          {{"storpoolctl project $0 info", name}, {"storpoolctl snapshot list project $0", name}});
+}
+
 }  // namespace
 
 Findings OfProjects(const metadata::Leader& leader) {
@@ -107,6 +119,9 @@ Findings OfProjects(const metadata::Leader& leader) {
     if (findings.all().size() < kViolationsShownMax) AddViolation(r, violation, findings);
   }
   AddUncounted(r, findings);
+  for (const auto& [key, project] : r.projects.all()) {
+    if (metadata::HasExcessOfBackups(r, project)) AddBlocked(project, findings);
+  }
   return findings;
 }
 

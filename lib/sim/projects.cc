@@ -1,6 +1,7 @@
 #include "lib/sim/projects.h"
 
 #include <map>
+#include <set>
 #include <string>
 
 #include "absl/strings/match.h"
@@ -69,7 +70,10 @@ absl::Status CheckProjects(Cluster& cluster) {
   const metadata::State& state = cluster.metadata().leader().state();
   if (!state.operations().empty() || state.cluster().restoring()) return absl::OkStatus();
   std::map<std::string, ProjectAmounts> counted;
+  std::set<uint64_t> freed;  // They only wait for the disks.
+  for (const auto& [key, record] : state.removed_layers()) freed.insert(record.snapshot());
   for (const auto& [id, volume] : state.volumes()) {
+    if (freed.contains(id) && metadata::HasProjectRules(state)) continue;
     metadata::AddAmounts(volume, 1, counted[volume.project()]);
     if (!volume.deleted()) SP_RETURN_IF_ERROR(metadata::CheckNameFitsOwner(state, volume));
   }

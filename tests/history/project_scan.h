@@ -22,7 +22,11 @@ struct ProjectScan {
 
   explicit ProjectScan(const metadata::Records& r) {
     for (const auto& [key, project] : r.projects.all()) uses[project.name()];
-    for (const auto& [id, volume] : r.volumes.all()) Count(r, volume);
+    std::set<uint64_t> freed;  // They only wait for the disks.
+    for (const auto& [key, record] : r.removed.all()) freed.insert(record.snapshot());
+    for (const auto& [id, volume] : r.volumes.all()) {
+      freed.contains(id) ? CheckExists(r, volume.name(), volume.project()) : Count(r, volume);
+    }
     for (const auto& [id, operation] : r.operations.all()) {
       for (const auto& one : operation.snapshots()) Count(r, one.snapshot());
       if (!operation.has_clone()) continue;

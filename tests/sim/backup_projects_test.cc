@@ -50,6 +50,7 @@ TEST_F(BackupProjectsTest, ScheduledSnapshotsCountOnlyIfTheProjectHasEnrolledThe
   // The excess stops its growth, also once the volume is gone, and only an admin can end it.
   ASSERT_EQ(AsTenant("delete_volume { remove { name: 'p-own' } }"), absl::OkStatus());
   EXPECT_THAT(CreateEnrolled("p-next").ToString(), HasSubstr("only an admin can delete"));
+  EXPECT_THAT(FindingKinds(), Contains("project-blocked"));
   for (const Volume& snapshot : site_.Snapshots()) {
     if (snapshot.project().empty()) continue;
     const std::string remove = "name: '" + snapshot.name() + "' snapshot: true";
@@ -58,6 +59,7 @@ TEST_F(BackupProjectsTest, ScheduledSnapshotsCountOnlyIfTheProjectHasEnrolledThe
     Do<VolumeDeleteRequest>(site_, remove);
   }
   Pass(site_);
+  EXPECT_THAT(FindingKinds(), Not(Contains("project-blocked")));
   EXPECT_EQ(CreateEnrolled("p-next"), absl::OkStatus());
 }
 

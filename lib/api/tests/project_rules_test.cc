@@ -6,7 +6,9 @@
 #include "lib/api/testing/tenants.h"
 #include "lib/backup/state/state.h"
 #include "lib/health/findings.h"
+#include "lib/metadata/state/access/metadata_use.h"
 #include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/iscsi/iscsi.h"
 #include "lib/remedy/refusal.h"
 
 namespace storpool::api {
@@ -159,6 +161,126 @@ TEST(ProjectRulesTest, ATransientSnapshotChangesItsOwnerWithItsClone) {
   t.Must("ProjectAssign", "project: 'other' volume: 'b'");
   EXPECT_EQ(t.cluster.state().records().UseOf("acme").all.objects(), 1u);
   EXPECT_EQ(t.cluster.state().records().UseOf("other").all.objects(), 2u);
+}
+
+TEST(ProjectRulesTest, TheOwnerOfACloneCannotReadItsForeignSource) {
+  Tenants t;
+  for (const char* name : {"plain", "other-a", "acme-a"}) t.Must("VolumeCreate", NewVolume(name));
+  t.Must("VolumeCreate", "name: 'added' base_on: 'plain'");
+  t.Must("ProjectAssign", "project: 'acme' volume: 'added'");
+  t.Must("VolumeCreate", "name: 'acme-b' base_on: 'other-a'");
+  t.Must("VolumeCreate", "name: 'acme-c' base_on: 'acme-a'", "acme");
+  const auto parent_of = [&t](const std::string& name) {
+    const metadata::State& state = t.cluster.state();
+    const Line& line = *state.FindLine(state.FindVolume(name)->lineage());
+    const uint64_t id = state.FindLayer(line.parent_lineage(), line.parent_layer())->snapshot();
+    return "'~" + state.FindVolume(id)->global_id() + "'";
+  };
+  const auto expect_only_the_own_is_read = [&](const std::string& new_name) {
+    for (const std::string clone : {"added", "acme-b"}) {
+      const std::string parent = parent_of(clone);
+      for (const std::string& refusal :
+           {t.Refusal("VolumeCreate", "name: 'acme-x' parent: " + parent),
+            t.Refusal("VolumeRevert", "name: '" + clone + "' to_snapshot: " + parent),
+            t.Refusal("VolumeUpdate", "snapshot: true rename: 'acme-x' name: " + parent)}) {
+        EXPECT_THAT(refusal, HasSubstr("not of project acme")) << clone;
+      }
+    }
+    t.Must("VolumeCreate", "name: '" + new_name + "' parent: " + parent_of("acme-c"), "acme");
+  };
+  expect_only_the_own_is_read("acme-d");
+  for (const std::string name : {"plain", "other-a", "acme-a"}) {
+    t.Must("VolumeDelete", "skip_trash: true name: '" + name + "'");
+  }
+  expect_only_the_own_is_read("acme-e");
+}
+
+TEST(ProjectRulesTest, ASnapshotThatIsTakenOutIsKept) {
+  Tenants t;
+  t.Must("VolumeCreate", NewVolume("acme-a"));
+  t.Must("SnapshotCreate", "volumes { volume: 'acme-a' name: 'acme-s' }", "acme");
+  t.Must("VolumeUpdate", "name: 'acme-s' snapshot: true bind: true delete_after_seconds: 20",
+         "acme");
+  t.Must("VolumeUpdate", "name: 'acme-s' snapshot: true rename: 'kept'");
+  t.Must("ProjectAssign", "project: 'acme' remove: true snapshot: 'kept'");
+  t.Must("VolumeDelete", "name: 'acme-a' skip_trash: true");
+  t.cluster.Run(Duration::Seconds(60));
+  EXPECT_EQ(t.cluster.state().FindVolume("kept").status(), absl::OkStatus());
+}
+
+TEST(ProjectRulesTest, DeletedSnapshotsThatWaitForADiskCountOnlyBelowLevel6) {
+  Tenants t(model::kProjectsLevel);
+  t.Must("ProjectUpdate", "name: 'acme' settings { snapshot_bytes: 4096 }");
+  t.Must("VolumeCreate", NewVolume("acme-a"));
+  const std::string take = "volumes { volume: 'acme-a' name: 'acme-s' }";
+  t.Must("SnapshotCreate", take, "acme");
+  t.cluster.node(3).Kill(true);
+  t.cluster.Run(Duration::Seconds(10));
+  t.Must("VolumeDelete", "name: 'acme-s' snapshot: true", "acme");
+  EXPECT_THAT(t.Refusal("SnapshotCreate", take), HasSubstr("snapshotQuota"));
+  metadata::Command raise;
+  raise.mutable_raise_cluster_level()->set_to(metadata::kProjectRulesLevel);
+  ASSERT_EQ(t.cluster.Do(raise).status(), absl::OkStatus());
+  t.Must("SnapshotCreate", take, "acme");
+  t.cluster.RestartLeader();
+  EXPECT_EQ(t.cluster.state().volumes().size(), 3u);
+  EXPECT_EQ(t.cluster.state().records().UseOf("acme").all.snapshot_bytes(), 4096u);
+  t.cluster.node(3).Start();
+  t.cluster.Run(Duration::Seconds(60));
+  EXPECT_EQ(t.cluster.state().volumes().size(), 2u);
+  EXPECT_EQ(t.cluster.state().records().UseOf("acme").all.snapshot_bytes(), 4096u);
+}
+
+TEST(ProjectRulesTest, ARekeyOfARevokedHostIsVoidOnceItHasLeftItsProject) {
+  Tenants t;
+  metadata::Command join;
+  RestrictedJoinRequest& request = *join.mutable_change_restriction()->mutable_join();
+  const auto rekey = [&](char digest) {
+    request.set_token_digest(std::string(32, digest));
+    request.mutable_claim()->mutable_restriction()->set_host("acme-host");
+    request.mutable_claim()->mutable_restriction()->set_issued_version(t.cluster.state().version());
+  };
+  rekey('a');
+  ASSERT_EQ(t.cluster.Do(join).status(), absl::OkStatus());
+  t.Must("HostRevoke", "name: 'acme-host'");
+  rekey('b');
+  t.Must("ProjectAssign", "project: 'acme' remove: true host: 'acme-host'");
+  EXPECT_THAT(t.cluster.Do(join).status().ToString(), HasSubstr("has been revoked since"));
+  rekey('c');
+  EXPECT_EQ(t.cluster.Do(join).status(), absl::OkStatus());
+}
+
+TEST(ProjectRulesTest, NoProjectTakesAllOfTheIscsiSettings) {
+  Tenants t;
+  t.Must("IscsiChange", "commands { create_initiator { initiator: 'iqn.2026-01.x:a' } }");
+  t.Must("ProjectAssign", "project: 'acme' initiator: 'iqn.2026-01.x:a'");
+  t.Must("VolumeCreate", NewVolume("other-a"));
+  const auto add_networks = [](int first, int count) {
+    std::string text;
+    for (int i = first; i < first + count; ++i) {
+      absl::StrAppend(&text, "commands { add_initiator_network { of: 'iqn.2026-01.x:a' ",
+                      "net: 'fd00:1111:2222:3333:4444:5555:6666:", absl::Hex(i + 1), "/128' } }");
+    }
+    return text;
+  };
+  t.Must("ProjectUpdate", "name: 'acme' settings { metadata_budget_bytes: 16384 }");
+  t.Must("IscsiChange", add_networks(0, 100), "acme");
+  EXPECT_THAT(t.Refusal("IscsiChange", add_networks(100, 300)), HasSubstr("budget of 16 KiB"));
+  t.Must("ProjectUpdate", "name: 'acme' settings { metadata_budget_bytes: 4000000 }");
+  t.Must("IscsiChange", add_networks(100, 700), "acme");  // Its share is 32 KiB.
+  // Initiators of no project fill seven eighths.
+  const std::string word(255, 'w');
+  for (int i = 0; metadata::BytesOf(metadata::IscsiOf(t.cluster.state())) < 7 << 17;) {
+    std::string text;
+    for (const int end = i + 100; i < end; ++i) {
+      absl::StrAppend(&text, "commands { create_initiator { initiator: '", std::string(200, 'i'), i,
+                      "' chap { username: '", word, "' secret: '", word, "' } } }");
+    }
+    ASSERT_EQ(t.Ask("IscsiChange", text, "").status(), absl::OkStatus());
+  }
+  EXPECT_THAT(t.Refusal("IscsiChange", add_networks(800, 1)), HasSubstr("more than its share"));
+  t.Must("IscsiChange", "commands { create_target: 'other-a' }", "other");
+  t.Must("IscsiChange", "commands { create_initiator { initiator: 'iqn.2026-01.x:b' } }");
 }
 
 TEST(ProjectRulesTest, ReservationsEndWhenTheirVolumeGetsAnotherOwner) {

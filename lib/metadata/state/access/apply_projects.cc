@@ -11,6 +11,7 @@
 #include "lib/metadata/state/access/project_removal.h"
 #include "lib/metadata/state/access/projects.h"
 #include "lib/metadata/state/access/quotas.h"
+#include "lib/metadata/state/access/restricted_hosts.h"
 #include "lib/metadata/state/cluster/hosts.h"
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/core/find_by_name.h"
@@ -239,6 +240,11 @@ absl::Status AssignVolume(Records& r, const ProjectAssignRequest& c, Outcome& ou
   if (found->project() == NewOwner(c)) return absl::OkStatus();
   if (r.operations_of.contains(found->lineage())) return BusyWithOperation(r, *found);
   std::vector<Volume> volumes = {*found};
+  if (c.remove() && HasProjectRules(r)) {  // Nothing that the project has set may delete it later.
+    volumes[0].clear_bound();
+    volumes[0].clear_delete_at_seconds();
+    volumes[0].clear_lifetime_end_seconds();
+  }
   for (const auto& [id, snapshot] : r.volumes.all()) {
     if (FollowsVolume(r, snapshot, *found)) volumes.push_back(snapshot);
   }
@@ -260,6 +266,8 @@ absl::Status AssignHost(Records& r, const ProjectAssignRequest& c, Outcome& out)
   SP_RETURN_IF_ERROR(CheckOwner(c, "host " + c.host(), host.project()));
   if (host.project() == NewOwner(c)) return absl::OkStatus();
   SP_RETURN_IF_ERROR(CheckJoinsNoOther(r, c));
+  // The project may have a token of a rekey, which only a new revocation voids.
+  if (c.remove() && HasProjectRules(r) && IsRevoked(r, host)) RevokeKey(r, host, out);
   host.set_name(c.host());
   host.set_project(NewOwner(c));
   PutHost(r, host, out);

@@ -14,6 +14,7 @@
 #include "lib/metadata/state/cluster/hosts.h"
 #include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/iscsi/iscsi.h"
 #include "lib/metadata/state/volumes/moves.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/metadata/state/volumes/volumes.h"
@@ -205,7 +206,7 @@ absl::Status CheckCommandOfProject(const Records& r, const Command& command) {
           kForSessions);
     case Command::kReassign:
       return CheckBytesFit(r, project, BytesOfAttaching(r, command.reassign()), kForSessions);
-    case Command::kChangeIscsi:  // The settings of the whole cluster have at most 1 MiB.
+    case Command::kChangeIscsi:  // See CheckIscsiBudget.
     case Command::kDeleteVolume:
     case Command::kPurgeTrash:
     case Command::kDetach:
@@ -235,7 +236,42 @@ absl::Status CheckSessionGrowth(const Records& r, uint64_t id, int64_t more) {
   return CheckBytesFit(r, volume->project(), more, kForSessions);
 }
 
+// What the project of the command being applied has in these settings.
+struct IscsiUse {
+  IscsiUse(const Records& r, const IscsiSettings& settings) {
+    for (const IscsiTarget& target : settings.targets()) {
+      if (r.volumes.Find(target.volume())->project() != r.project) continue;
+      ++targets;
+      bytes += BytesOf(target);
+    }
+    for (const IscsiInitiator& initiator : settings.initiators()) {
+      if (initiator.project() != r.project) continue;
+      bytes += BytesOf(initiator);
+      for (const std::string& net : initiator.nets()) network_bytes += std::ssize(net) + 2;
+    }
+  }
+  int64_t targets = 0, bytes = 0, network_bytes = 0;
+};
+
 }  // namespace
+
+absl::Status CheckIscsiBudget(const Records& r, const IscsiSettings& settings) {
+  if (r.project.empty() || !HasBudgets(r)) return absl::OkStatus();
+  const IscsiUse before(r, IscsiOf(r)), after(r, settings);
+  SP_RETURN_IF_ERROR(CheckBytesFit(r, r.project, after.network_bytes - before.network_bytes));
+  // Of the last eighth, each project has an equal part of one half, and the admin the other.
+  const auto takes_too_much = [&](int64_t IscsiUse::* own, int64_t total, int64_t limit) {
+    return after.*own > before.*own && total > limit / 8 * 7 &&
+           after.*own > limit / 16 / std::ssize(r.projects.all());
+  };
+  if (!takes_too_much(&IscsiUse::targets, settings.targets_size(), kIscsiTargetsMax) &&
+      !takes_too_much(&IscsiUse::bytes, BytesOf(settings), kIscsiSettingsBytesMax)) {
+    return absl::OkStatus();
+  }
+  return OverBudget(absl::StrCat(
+      "the cluster's iSCSI settings are nearly full, and project ", r.project,
+      " has more than its share; delete targets, exports or networks, or have an admin do this"));
+}
 
 uint64_t MetadataBudgetOf(const Records& r, const Project& project) {
   return HasBudgets(r) ? BudgetInForce(project.metadata_budget_bytes(), CopyRoom(r).of_each()) : 0;

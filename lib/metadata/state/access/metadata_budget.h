@@ -17,6 +17,9 @@ uint64_t SharedMetadataBudget(const Records& r);
 
 // Before any command is applied: whether the most that it can add fits the budgets.
 absl::Status CheckMetadataBudgets(const Records& r, const Command& command);
+// Whether the command being applied may change the iSCSI settings to these. They have limits of
+// their own, of which no project may take all.
+absl::Status CheckIscsiBudget(const Records& r, const IscsiSettings& settings);
 // Whether the texts of a client's report may be stored. The report itself cannot be refused.
 bool HasRoomForTexts(const Records& r, const AttachmentChanged& report);
 // Forgets remembered requests, of the project that has most, until those of all projects fit.

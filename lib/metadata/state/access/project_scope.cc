@@ -62,7 +62,7 @@ constexpr ClassifiedFields kClassifiedFields[] = {
     {"VolumeCreateRequest", kTags, "tags"},
     {"VolumeCreateRequest", kNewName, "name"},
     {"VolumeCreateRequest", kTemplate, "template_name"},
-    {"VolumeCreateRequest", kReadable, "parent"},
+    {"VolumeCreateRequest", kSource, "parent"},
     {"VolumeCreateRequest", kOwnVolume, "base_on"},
     {"VolumeCreateRequest", kLimits, "limits"},
     {"VolumeCreateRequest", kRefused, "replication place_all place_head place_tail project"},
@@ -84,7 +84,7 @@ constexpr ClassifiedFields kClassifiedFields[] = {
     {"VolumeFreezeRequest", kOwnVolume, "name"},
     {"VolumeRevertRequest", kPlain, "revert_size"},
     {"VolumeRevertRequest", kOwnVolume, "name"},
-    {"VolumeRevertRequest", kReadable, "to_snapshot"},
+    {"VolumeRevertRequest", kSource, "to_snapshot"},
     {"VolumeRebaseRequest", kPlain, "snapshot"},
     {"VolumeRebaseRequest", kOwnVolume, "name"},
     {"VolumeRebaseRequest", kReadable, "parent"},
@@ -211,6 +211,7 @@ class ScopeCheck {
       case kOwnVolume:
       case kOwnToRead:
       case kReadable:
+      case kSource:
         return CheckVolume(text(), MeansSnapshot(message, field), of_class);
       case kNewName:
         return CheckNewName(text());
@@ -236,9 +237,14 @@ class ScopeCheck {
   absl::Status CheckVolume(const std::string& name, bool snapshot, FieldClass of_class) const {
     const absl::StatusOr<Volume> volume = FindVolume(r_, name);
     if (!volume.ok() || !Sees(project_.name(), *volume)) return NoSuchVolume(name, snapshot);
-    if (of_class != kReadable && volume->project() != project_.name()) {
+    if (of_class != kReadable && of_class != kSource && volume->project() != project_.name()) {
       return absl::PermissionDeniedError(absl::StrCat(
           Called(*volume), " is public, and not of project ", project_.name(), "; clone it"));
+    }
+    if ((of_class == kSource || of_class == kOwnVolume) && ShowsForeignVolume(*volume)) {
+      return absl::PermissionDeniedError(absl::StrCat(
+          Called(*volume), " was taken to clone a volume that is not of project ", project_.name(),
+          ", and goes with that clone; use the clone, or have an admin rebase it"));
     }
     if (of_class != kOwnVolume || !IsOfBackups(*volume) || !HasProjectRules(r_)) {
       return absl::OkStatus();
@@ -249,6 +255,16 @@ class ScopeCheck {
             ? " is being restored from a backup; wait, or have an admin cancel that job"
             : " was taken by a backup schedule, so only an admin can delete, change or attach it; "
               "you can clone it, or revert to it"));
+  }
+
+  // A transient snapshot counts against the owner of its clone, but may hold data that was
+  // overwritten there before the project got it. Of a deleted volume only the name is left.
+  bool ShowsForeignVolume(const Volume& snapshot) const {
+    if (!snapshot.transient() || !HasProjectRules(r_)) return false;
+    if (const Volume* source = r_.volumes.Find(snapshot.on_volume())) {
+      return source->project() != project_.name();
+    }
+    return !snapshot.name().starts_with(project_.prefix()) || snapshot.id() < project_.id();
   }
 
   absl::Status CheckNewName(const std::string& name) const {

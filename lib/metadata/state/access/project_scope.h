@@ -21,6 +21,7 @@ enum class FieldClass {
   kOwnVolume,  // or snapshot; not one of backups
   kOwnToRead,  // also one of backups
   kReadable,   // likewise, or a public snapshot
+  kSource,     // likewise, and the project gets its data
   kNewName,
   kTemplate,
   kLimits,

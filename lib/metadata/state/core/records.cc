@@ -37,8 +37,30 @@ void NoteWithdrawal(Records& r, uint64_t /*key*/, const Record* before, const Re
   if (r.log_index != 0 && Withdraws(r, before, now)) r.withdrawn_version = VersionNow(r);
 }
 
+void CountIfRemoved(Records& r, const Volume* snapshot, int sign) {
+  if (snapshot == nullptr || !snapshot->deleted() || snapshot->project().empty() ||
+      !r.removed_snapshots.contains(snapshot->id())) {
+    return;
+  }
+  ProjectAmounts& use = r.removed_uses[snapshot->project()];
+  AddAmounts(*snapshot, sign, use);
+  if (use.objects() == 0) r.removed_uses.erase(snapshot->project());
+}
+
+void IndexRemoved(Records& r, Records::Pair /*key*/, const RemovedRecord* before,
+                  const RemovedRecord* now) {
+  if (before != nullptr) {
+    CountIfRemoved(r, r.volumes.Find(before->snapshot()), -1);
+    r.removed_snapshots.erase(before->snapshot());
+  }
+  if (now != nullptr && r.removed_snapshots.insert(now->snapshot()).second) {
+    CountIfRemoved(r, r.volumes.Find(now->snapshot()), 1);
+  }
+}
+
 void CountForProject(Records& r, const Volume& volume, int sign) {
   if (volume.project().empty()) return;
+  CountIfRemoved(r, &volume, sign);
   Records::ProjectUse& use = r.project_uses[volume.project()];
   AddAmounts(volume, sign, use.all);
   if (volume.deleted()) AddAmounts(volume, sign, use.deleted);
@@ -230,7 +252,7 @@ Records::Records()
       volumes("volume/", collections, std::bind_front(IndexVolume, std::ref(*this))),
       lines("line/", collections, std::bind_front(IndexLine, std::ref(*this))),
       layers("layer/", collections, std::bind_front(IndexLayer, std::ref(*this))),
-      removed("removed/", collections),
+      removed("removed/", collections, std::bind_front(IndexRemoved, std::ref(*this))),
       lost_lines("lost/", collections),
       forgotten("forgotten/", collections),
       found_tables("found_table/", collections),
@@ -255,8 +277,15 @@ Records::Records()
       to_repeat("repeat/", collections) {}
 
 Records::ProjectUse Records::UseOf(const std::string& name) const {
-  const auto use = project_uses.find(name);
-  return use == project_uses.end() ? ProjectUse() : use->second;
+  const auto found = project_uses.find(name);
+  ProjectUse use = found == project_uses.end() ? ProjectUse() : found->second;
+  const auto waiting = removed_uses.find(name);
+  if (waiting == removed_uses.end() || !HasProjectRules(*this)) return use;
+  for (ProjectAmounts* part : {&use.all, &use.deleted}) {
+    part->set_objects(part->objects() - waiting->second.objects());
+    part->set_snapshot_bytes(part->snapshot_bytes() - waiting->second.snapshot_bytes());
+  }
+  return use;
 }
 
 absl::Status Records::Load(const env::KeyValueStore& store) {

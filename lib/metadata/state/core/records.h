@@ -101,8 +101,11 @@ struct Records {
     ProjectAmounts deleted;
     ProjectAmounts of_backups;  // IsOfBackups, and not deleted
   };
+  // From feature level 6 without the snapshots that only wait for disks: no tenant can end that.
   ProjectUse UseOf(const std::string& name) const;
   std::map<std::string, ProjectUse> project_uses;
+  std::set<uint64_t> removed_snapshots;                // those of `removed`
+  std::map<std::string, ProjectAmounts> removed_uses;  // their part of project_uses
   std::map<std::string, uint64_t, std::less<>> project_names;
   std::set<Pair> restricted_clients;  // client, host
 

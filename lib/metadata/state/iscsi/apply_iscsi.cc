@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "lib/base/check.h"
+#include "lib/metadata/state/access/metadata_budget.h"
 #include "lib/metadata/state/attachments/attachments.h"
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/core/versions.h"
@@ -16,6 +17,7 @@ absl::Status Apply(Records& r, const IscsiChangeRequest& c, Outcome& out) {
   for (const IscsiCommand& command : c.commands()) SP_RETURN_IF_ERROR(draft.Take(command));
   absl::StatusOr<IscsiSettings> settings = draft.Finish();
   if (!settings.ok()) return settings.status();
+  SP_RETURN_IF_ERROR(CheckIscsiBudget(r, *settings));
   for (const uint64_t volume : draft.deleted_targets()) r.reservations.Erase(volume);
   for (const IscsiTarget& target : settings->targets()) {
     const Volume& known = *r.volumes.Find(target.volume());

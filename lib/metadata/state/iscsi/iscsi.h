@@ -13,6 +13,9 @@
 
 namespace storpool::metadata {
 
+inline constexpr size_t kIscsiSettingsBytesMax = 1 << 20;  // They travel in one message.
+inline constexpr int kIscsiTargetsMax = 4096;
+
 const IscsiSettings& IscsiOf(const Records& r);
 // With the base name in force, and what other records say of its targets.
 IscsiSettings ShownIscsi(const Records& r);

@@ -102,7 +102,6 @@ void IscsiDraft::NarrowTo(const IscsiSettings& newer) {
 }
 
 absl::StatusOr<IscsiSettings> IscsiDraft::Finish() {
-  constexpr size_t kSettingsBytesMax = 1 << 20;  // They travel in one message.
   std::map<uint32_t, int> targets_of;
   for (const IscsiTarget& target : settings_.targets()) ++targets_of[target.home()];
   for (IscsiTarget& target : *settings_.mutable_targets()) {
@@ -120,9 +119,10 @@ absl::StatusOr<IscsiSettings> IscsiDraft::Finish() {
         able.empty() ? 0 : std::ranges::min(able, {}, [&](uint32_t id) { return targets_of[id]; }));
     ++targets_of[target.home()];
   }
-  if (settings_.ByteSizeLong() <= kSettingsBytesMax) return settings_;
+  if (settings_.ByteSizeLong() <= kIscsiSettingsBytesMax) return settings_;
   return InsufficientResources(
-      "the iSCSI settings would have more than 1 MiB: delete targets or exports");
+      "the iSCSI settings would have more than 1 MiB: delete targets, exports, or networks of "
+      "initiators");
 }
 
 }  // namespace storpool::metadata

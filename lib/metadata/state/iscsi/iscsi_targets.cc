@@ -12,7 +12,6 @@
 namespace storpool::metadata {
 namespace {
 
-constexpr int kTargetsMax = 4096;
 constexpr size_t kBaseNameBytesMax = 128;
 constexpr size_t kTargetSuffixBytes = 6;  // of a name that another target has: "-2"
 
@@ -42,9 +41,9 @@ absl::Status IscsiDraft::CreateTarget(const std::string& volume) {
     return ObjectExists({kinds::kTarget, volume},
                         absl::StrCat("volume ", volume, " is a target already"));
   SP_RETURN_IF_ERROR(CheckUnlocked(records_, *found, {}));
-  if (settings_.targets_size() >= kTargetsMax) {
+  if (settings_.targets_size() >= kIscsiTargetsMax) {
     return InsufficientResources(
-        absl::StrCat("there are ", kTargetsMax, " targets: delete one first"));
+        absl::StrCat("there are ", kIscsiTargetsMax, " targets: delete one first"));
   }
   std::string own =
       absl::AsciiStrToLower(found->name().empty() ? found->global_id() : found->name());
