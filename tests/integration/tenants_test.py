@@ -88,7 +88,7 @@ class ProjectTest(TenantTest):
                       "disk list performance", "disk 101 info"):
             self.assertIn("belongs to project acme", self.refusal(words, **tenant))
         self.assertIn("101", self.ctl("disk list", **tenant))
-        self.assertNotRegex(self.ctl("template status", **tenant), r"\| +0 B \|")
+        self.assertRegex(self.ctl("template status", **tenant), r"\| +- \|")  # what is stored
         self.assertIn("project acme of cluster", self.ctl("status", **tenant))
 
         self.assertEqual(self.data("project acme info")["used"]["volumeBytes"], 64 << 20)
