@@ -222,6 +222,13 @@ class BlockTest(unittest.TestCase):
                 self.assertRaisesRegex(self.block.AccessDeniedError, "project acme", call)
             self.assertGreater(tenant.space("t").available, 0)
 
+    def test_a_dry_run_and_its_bound_change(self):
+        change = {"@type": "type.googleapis.com/storpool.VolumeDeleteRequest", "name": self.name}
+        preview = self.cluster.call("DryRun", change=change)
+        self.assertEqual([one["name"] for one in preview["effects"]], [self.name])
+        self.cluster.call("BoundChange", change=change, digest=preview["digest"])
+        self.assertRaises(self.block.NotFoundError, self.cluster.call, "DryRun", change=change)
+
     def test_what_if(self):
         self.assertTrue(self.cluster.what_if().survives)
         outcome = self.cluster.what_if(disks=[disk.id for disk in self.cluster.disks()])

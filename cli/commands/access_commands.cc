@@ -171,6 +171,7 @@ std::vector<Command> AccessCommands() {
        .run = ShowAccess},
       {.pattern = "access lock",
        .summary = "Require authentication: a token or the cluster file, over TLS",
+       .may_preview = true,
        .details = "New clusters are locked by default. An older cluster needs 'metadata level "
                   "raise' first. I/O is not affected; releases without TLS are rejected.",
        .run = LockCluster},
@@ -185,6 +186,7 @@ std::vector<Command> AccessCommands() {
              .kind = Kind::kChoice,
              .help = "on or off; without it, shows the setting and counts unencrypted connections.",
              .choices = {"on", "off"}}},
+       .may_preview = true,
        .details = "Works online and needs feature level 4. Members reconnect with TLS; then nodes "
                   "refuse all other connections. A host's STORPOOL_ENCRYPTION can only add to it.",
        .run = SetEncryption},

@@ -8,7 +8,9 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "lib/api/wrapped_changes.h"
 #include "lib/base/assign_or_return.h"
+#include "lib/base/check.h"
 #include "lib/base/reasons.h"
 #include "lib/remedy/refusal.h"
 #include "lib/rpc/admin_call.h"
@@ -127,11 +129,30 @@ AdminClient::AdminClient(std::vector<std::string> addresses, Connect connect, Fi
   client_ = std::make_shared<rpc::AdminClient>(std::move(addresses), std::move(hooks));
 }
 
-absl::Status AdminClient::Ask(const google::protobuf::Message& request,
-                              google::protobuf::Message& answer, int64_t timeout_seconds) {
-  const absl::Status status = WithKey(request.GetDescriptor()->name(), timeout_seconds, [&] {
+absl::Status AdminClient::Send(const google::protobuf::Message& request,
+                               google::protobuf::Message& answer, int64_t timeout_seconds) {
+  return WithKey(request.GetDescriptor()->name(), timeout_seconds, [&] {
     return client_->Send(request, answer, {.answer = Duration::Seconds(timeout_seconds)});
   });
+}
+
+absl::Status AdminClient::Ask(const google::protobuf::Message& request,
+                              google::protobuf::Message& answer, int64_t timeout_seconds) {
+  const bool is_change = !api::MethodOf(request).is_query();
+  absl::Status status;
+  if (is_change && previews_) {
+    DryRunAnswer dry_run;
+    SP_RETURN_IF_ERROR(Send(api::DryRunOf(request), dry_run, kTimeoutSeconds));
+    dry_run_ = std::move(dry_run);
+    return absl::AbortedError("this is a dry run");
+  }
+  if (is_change && !digest_.empty()) {
+    BoundChangeAnswer bound;
+    status = Send(api::BoundChangeOf(request, digest_), bound, timeout_seconds);
+    if (status.ok() && bound.answer().UnpackTo(&answer)) digest_.clear();
+  } else {
+    status = Send(request, answer, timeout_seconds);
+  }
   const std::string* warning = api::WarningOf(answer);
   if (status.ok() && warning != nullptr && !warning->empty()) warning_ = *warning;
   return status;

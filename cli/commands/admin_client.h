@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -60,6 +61,13 @@ class AdminClient {
     return answer;
   }
 
+  // From now on a change is sent as a dry run, and then fails so that its command ends.
+  void PreviewChanges() { previews_ = true; }
+  bool previews() const { return previews_; }
+  const std::optional<DryRunAnswer>& dry_run() const { return dry_run_; }
+  // Changes are bound to this digest, until one has succeeded.
+  void BindChange(std::string digest) { digest_ = std::move(digest); }
+
   // The last one that an answer had (api::WarningOf); empty if none had one.
   const std::string& warning() const { return warning_; }
 
@@ -74,6 +82,8 @@ class AdminClient {
   absl::Status Backup(const std::function<absl::Status(const std::string& piece)>& on_piece);
 
  private:
+  absl::Status Send(const google::protobuf::Message& request, google::protobuf::Message& answer,
+                    int64_t timeout_seconds);
   // Sends it once more if metadata wants a key, and one is found.
   absl::Status WithKey(const std::string& request, int64_t timeout_seconds,
                        const std::function<rpc::CallOutcome()>& send);
@@ -82,7 +92,9 @@ class AdminClient {
   const FindKey find_key_;
   const std::shared_ptr<rpc::Key> key_ = std::make_shared<rpc::Key>();  // for the next connection
   std::shared_ptr<rpc::AdminClient> client_;
-  std::string warning_, last_resort_;
+  std::string warning_, last_resort_, digest_;
+  bool previews_ = false;
+  std::optional<DryRunAnswer> dry_run_;
 };
 
 }  // namespace storpool::cli

@@ -15,7 +15,19 @@ namespace {
 constexpr char kUsagePayload[] = "storpoolctl.usage";
 constexpr char kDeclinedPayload[] = "storpoolctl.declined";
 
+constexpr std::vector<Command> (*kGroupsWithPreviews[])() = {
+    ClusterCommands,        HostCommands,     MaintenanceCommands,  RecoverCommands,
+    PlacementGroupCommands, TemplateCommands, VolumeChangeCommands, TrashCommands,
+    SnapshotCommands,       AttachCommands,   RelocatorCommands,    LossCommands,
+    TokenCommands,          ProjectCommands,  IscsiPortalCommands,  IscsiInitiatorCommands,
+    IscsiTargetCommands};
+
 }  // namespace
+
+std::vector<Command> WithPreviews(std::vector<Command> commands) {
+  for (Command& command : commands) command.may_preview = true;
+  return commands;
+}
 
 std::vector<Command> AllCommands() {
   std::vector<Command> all;
@@ -34,6 +46,7 @@ std::vector<Command> AllCommands() {
                         IscsiListCommands,      IscsiPortalCommands,    IscsiInitiatorCommands,
                         IscsiTargetCommands,    ReportCommands}) {
     std::vector<Command> some = commands();
+    if (std::ranges::contains(kGroupsWithPreviews, commands)) some = WithPreviews(std::move(some));
     all.insert(all.end(), std::make_move_iterator(some.begin()),
                std::make_move_iterator(some.end()));
   }
@@ -58,6 +71,7 @@ Output LocalOutput(json::Json data, std::string text) {
 
 bool Confirmed(Session& session, const std::string& question) {
   World& world = session.world;
+  if (session.admin.previews()) return true;
   if (session.options.batch || !world.in_is_terminal || !world.err_is_terminal) return true;
   world.err << question << " Go on? (yes/no) " << std::flush;
   std::string answer;

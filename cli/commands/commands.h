@@ -54,6 +54,8 @@ std::vector<Command> RelocatorCommands();
 
 // All of them, in the order of the help.
 std::vector<Command> AllCommands();
+// Sets Command::may_preview.
+std::vector<Command> WithPreviews(std::vector<Command> commands);
 
 // StorPool's words for what is not here. They stand in no help and are not run: the summary says
 // why, and is the answer.

@@ -335,7 +335,8 @@ std::function<void(const std::string&)> WarningsTo(World& world) {
 
 std::vector<Command> DiskCommands() {
   std::vector<Command> commands = OfflineDiskCommands();
-  for (Command& command : OnlineDiskCommands()) commands.push_back(std::move(command));
+  for (Command& command : WithPreviews(OnlineDiskCommands()))
+    commands.push_back(std::move(command));
   return commands;
 }
 

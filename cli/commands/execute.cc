@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "cli/commands/commands.h"
+#include "cli/commands/dry_run.h"
 #include "cli/commands/keys.h"
 #include "cli/commands/topics.h"
 #include "cli/commands/watch.h"
@@ -148,11 +149,11 @@ int Perform(const Options& options, const std::vector<Command>& commands,
     return ReportUsage(absl::InvalidArgumentError("this command does not support --watch"), words,
                        options.form, world, where);
   }
-  if (options.dry_run && !parsed->command->may_dry_run) {
-    return ReportUsage(absl::InvalidArgumentError("this command does not support --dry-run"), words,
-                       options.form, world, where);
+  if (const absl::Status usable = SetUpPreview(options, *parsed->command, admin); !usable.ok()) {
+    return ReportUsage(usable, words, options.form, world, where);
   }
   absl::StatusOr<Output> output = options.watch ? Watch(run, session) : run();
+  if (const std::optional<DryRunAnswer>& dry_run = admin.dry_run()) output = DryRunOutput(*dry_run);
   if (!admin.warning().empty()) {
     world.err << where << "Warning: " << admin.warning() << "\n";
     if (output.ok() && output->data.is_object()) output->data["warning"] = admin.warning();

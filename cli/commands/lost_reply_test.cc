@@ -13,6 +13,7 @@
 #include "cli/commands/admin_client.h"
 #include "cli/testing/lossy_metadata.h"
 #include "lib/api/join_token.h"
+#include "lib/api/wrapped_changes.h"
 #include "lib/csi/linux/remote_cluster.h"
 #include "lib/rpc/channel.h"
 #include "storpool/v1/backups.pb.h"
@@ -139,7 +140,11 @@ struct Script {
     Change<VolumeCreateRequest>("name: 'old' template_name: 't' size_bytes: 1048576");
     Change<VolumeDeleteRequest>("name: 'old'");
     Change<VolumeUndeleteRequest>("name: 'old'");
-    Change<VolumeDeleteRequest>("name: 'old'");
+    const auto remove = Parsed<VolumeDeleteRequest>("name: 'old'");
+    DryRunAnswer preview;
+    server.Serve("DryRun", Loss::kNone,
+                 [&] { EXPECT_EQ(call(api::DryRunOf(remove), preview), absl::OkStatus()); });
+    Change<BoundChangeRequest>(api::BoundChangeOf(remove, preview.digest()).DebugString());
     Change<TrashConfirmRequest>();
     Change<TrashPurgeRequest>("name: 'old'");
   }

@@ -80,7 +80,9 @@ struct Command {
   std::vector<Parameter> parameters = {};  // in any order, behind the pattern's first words
   bool wants_parameter = false;            // one at least
   bool may_watch = false;                  // shows work that goes on by itself: --watch
-  bool may_dry_run = false;
+  bool may_dry_run = false;                // by code of its own
+  // It acts only through its session's admin client, which can preview or bind its change.
+  bool may_preview = false;
   std::string_view details = {};  // a paragraph, or empty
   std::vector<Term> terms = {};   // of its table, where they do not speak for themselves
   std::string_view example = {};  // words

@@ -51,9 +51,10 @@ class Reader {
     const std::string name = argument.substr(0, equals);
     std::optional<std::string> value;
     if (equals != std::string::npos) value = argument.substr(equals + 1);
-    if (name == "--metadata" || name == "--cluster" || name == "--file") {
+    if (name == "--metadata" || name == "--cluster" || name == "--file" || name == "--if-effects") {
       if (!value.has_value() && at_ + 1 < arguments_.size()) value = arguments_[++at_];
       if (name == "--metadata") return TakeAddresses(value.value_or(""), options_);
+      if (name == "--if-effects") return TakeDigest(value.value_or(""));
       return name == "--cluster" ? TakeCluster(value.value_or("")) : TakeFile(value);
     }
     if (value.has_value()) return Unknown(argument);
@@ -116,6 +117,12 @@ class Reader {
     return absl::OkStatus();
   }
 
+  absl::Status TakeDigest(const std::string& digest) {
+    options_.if_effects = digest;
+    if (!digest.empty()) return absl::OkStatus();
+    return absl::InvalidArgumentError("--if-effects needs the digest that --dry-run has printed");
+  }
+
   absl::Status TakeFile(const std::optional<std::string>& file) {
     if (!file.has_value() || file->empty()) {
       return absl::InvalidArgumentError("-f needs a file of commands, or - for standard input");
@@ -150,6 +157,7 @@ std::vector<std::string> ArgumentsOf(const Options& options) {
   if (options.batch) arguments.emplace_back("-B");
   if (options.watch) arguments.emplace_back("--watch");
   if (options.dry_run) arguments.emplace_back("--dry-run");
+  if (!options.if_effects.empty()) arguments.push_back("--if-effects=" + options.if_effects);
   return arguments;
 }
 
@@ -174,7 +182,10 @@ const std::vector<OptionText>& OptionTexts() {
       {"-M", "Multi-cluster mode: accepted; there is one cluster."},
       {"--watch",
        "Refreshes a status until its work is finished: resync, relocation, deletion, fill."},
-      {"--dry-run", "For the cluster commands that change this host: checks, and prints the plan."},
+      {"--dry-run",
+       "Changes nothing, and prints what the command would destroy, change and create, or its plan "
+       "for this host."},
+      {"--if-effects=DIGEST", "Makes a change only if it still has the effects of its dry run."},
       {"-h", "As --help."},
       {"--help", "Help for the given command or topic."},
       {"--version", "Prints the release."},

@@ -18,6 +18,7 @@ struct Options {
   bool batch = false;
   bool watch = false;
   bool dry_run = false;
+  std::string if_effects;  // the digest of a dry run; empty: the change is not bound
   bool help = false;
   bool version = false;
   bool man = false;                // the man page, for whoever packages this

@@ -80,18 +80,19 @@ void Admin::Call(const TokenCreateRequest& request, Done<TokenCreateAnswer> done
                                                 static_cast<int64_t>(request.lifetime_seconds()));
   }
   record.set_digest(DigestOfToken(text_of(record.token())));
-  NameRequest(done.caller(), command);
-  Change(std::move(command),
-         [this, text_of, done = std::move(done)](const absl::StatusOr<ChangeAnswer>& made) mutable {
-           if (!made.ok()) return done(made.status());
-           TokenCreateAnswer answer;
-           answer.set_generation(made->generation());
-           for (const auto& [key, known] : state().records().tokens.all()) {
-             answer.set_token(text_of(known.token()));
-             if (DigestOfToken(answer.token()) == known.digest()) return done(std::move(answer));
-           }
-           done(metadata::ObjectDoesNotExist("the token was created, and has been deleted since"));
-         });
+  const metadata::Caller caller = done.caller();
+  auto report = [this, text_of,
+                 done = std::move(done)](const absl::StatusOr<ChangeAnswer>& made) mutable {
+    if (!made.ok()) return done(made.status());
+    TokenCreateAnswer answer;
+    answer.set_generation(made->generation());
+    for (const auto& [key, known] : state().records().tokens.all()) {
+      answer.set_token(text_of(known.token()));
+      if (DigestOfToken(answer.token()) == known.digest()) return done(std::move(answer));
+    }
+    done(metadata::ObjectDoesNotExist("the token was created, and has been deleted since"));
+  };
+  Change(std::move(command), {std::move(report), caller});
 }
 
 void Admin::Call(const TokenDeleteRequest& request, Done<ChangeAnswer> done) {

@@ -42,22 +42,24 @@ void Admin::Change(metadata::Command command, Done<ChangeAnswer> done) {
 void Admin::ProposeOrAwaitMerge(metadata::Command command, metadata::Caller caller,
                                 metadata::Leader::Done done, int tries) {
   constexpr int kTriesMax = 10;
-  leader_.Propose(command, [this, command, caller = std::move(caller), done = std::move(done),
-                            tries](absl::StatusOr<metadata::CommandResult> result) mutable {
-    if (tries == kTriesMax || ErrorReason(result.status()) != reasons::kAwaitsMerge) {
-      return done(std::move(result));
-    }
-    auto again = [this, command, caller, done = std::move(done),
-                  tries](const absl::Status& waited) mutable {
-      if (absl::IsCancelled(waited)) return done(waited);
-      ProposeOrAwaitMerge(std::move(command), std::move(caller), std::move(done), tries + 1);
-    };
-    const auto has_merged = [running = state().merges().size()](const metadata::State& now,
-                                                                const metadata::LiveView&) {
-      return now.merges().size() < running;
-    };
-    leader_.WaitUntil(has_merged, Duration::Seconds(1), std::move(again), caller);
-  });
+  Propose(command, caller,
+          [this, command, caller, done = std::move(done),
+           tries](absl::StatusOr<metadata::CommandResult> result) mutable {
+            if (tries == kTriesMax || ErrorReason(result.status()) != reasons::kAwaitsMerge) {
+              return done(std::move(result));
+            }
+            auto again = [this, command, caller, done = std::move(done),
+                          tries](const absl::Status& waited) mutable {
+              if (absl::IsCancelled(waited)) return done(waited);
+              ProposeOrAwaitMerge(std::move(command), std::move(caller), std::move(done),
+                                  tries + 1);
+            };
+            const auto has_merged = [running = state().merges().size()](const metadata::State& now,
+                                                                        const metadata::LiveView&) {
+              return now.merges().size() < running;
+            };
+            leader_.WaitUntil(has_merged, Duration::Seconds(1), std::move(again), caller);
+          });
 }
 
 void Admin::Backup(Done<BackupPieces> done) {

@@ -95,6 +95,9 @@ class Admin final : public Commands {
   // At once if there is a change already.
   void Call(const ChangesRequest& request, Done<ChangesAnswer> done);
 
+  void Call(const DryRunRequest& request, Done<DryRunAnswer> done);
+  void Call(const BoundChangeRequest& request, Done<BoundChangeAnswer> done);
+
   void Call(const TrafficListRequest& request, Done<TrafficListAnswer> done);
   void Call(const GovernorStatusRequest& request, Done<GovernorStatusAnswer> done);
   void Call(const SettingsListRequest& request, Done<SettingsListAnswer> done);
@@ -248,6 +251,13 @@ class Admin final : public Commands {
                   std::shared_ptr<google::protobuf::Message> answer, metadata::Caller caller,
                   Ended ended);
   ChangeAnswer AnswerFrom(const metadata::CommandResult& result) const;
+  // The only way from a request into the log, because its caller may ask for a dry run.
+  using Proposed = absl::AnyInvocable<void(absl::StatusOr<metadata::CommandResult>)>;
+  void Propose(metadata::Command command, const metadata::Caller& caller, Proposed done);
+  absl::StatusOr<DryRunAnswer> PreviewOf(const metadata::Command& command,
+                                         const metadata::Caller& caller);
+  Survival SurvivalNow() const;
+  // `done` must have the request's caller.
   void Change(metadata::Command command, Done<ChangeAnswer> done);
   // As Leader::Propose, but a command that finds too many parents in a row waits for their merge.
   void ProposeOrAwaitMerge(metadata::Command command, metadata::Caller caller,

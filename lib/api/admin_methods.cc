@@ -24,6 +24,9 @@ constexpr AdminMethod kAdminMethods[] = {
     {"TaskList", kRead, kProject, kQuery, kAlways},
     {"Changes", kRead, kProject, kQuery, kAlways},
     {"DaemonReport", kAdmin, kCluster, kQuery, kAlways},
+    // The row of the change that they carry applies too (wrapped_changes.h).
+    {"DryRun", kRead, kProject, kQuery, kAlways},
+    {"BoundChange", kOperate, kProject, kFollowed, kWithId},
 
     {"TrafficList", kRead, kProject, kQuery, kAlways},
     {"GovernorStatus", kRead, kCluster, kQuery, kAlways},

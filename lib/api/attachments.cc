@@ -59,6 +59,7 @@ void Admin::Call(const AttachRequest& asked, Done<AttachAnswer> done) {
   attach.set_lease(request.lease());
   NameRequest(done.caller(), command);
   const Key key(volume->id(), request.client());
+  const metadata::Caller asker = done.caller();
   auto wait = [this, key, request,
                done = std::move(done)](absl::StatusOr<metadata::CommandResult> r) mutable {
     if (!r.ok()) return done(r.status());
@@ -89,7 +90,7 @@ void Admin::Call(const AttachRequest& asked, Done<AttachAnswer> done) {
     leader_.WaitUntil(settled, Duration::Seconds(request.timeout_seconds()), std::move(report),
                       std::move(caller));
   };
-  leader_.Propose(std::move(command), std::move(wait));
+  Propose(std::move(command), asker, std::move(wait));
 }
 
 void Admin::Call(const DetachRequest& asked, Done<ChangeAnswer> done) {
@@ -109,12 +110,14 @@ void Admin::Call(const DetachRequest& asked, Done<ChangeAnswer> done) {
   detach.set_lease(request.lease());
   detach.set_snapshot(request.snapshot());
   NameRequest(done.caller(), command);
+  const metadata::Caller asker = done.caller();
   auto wait = [this, id = volume->id(), request,
                done = std::move(done)](absl::StatusOr<metadata::CommandResult> r) mutable {
     if (!r.ok()) return done(r.status());
     ChangeAnswer answer;
     answer.set_generation(r->generation());
     metadata::Caller caller = done.caller();
+    if (caller.is_dry_run()) return done(answer);  // It is under way, and this call adds nothing.
     const auto is_vain = [this](const metadata::AttachmentRecord* record) {
       return IsVain(*record, state(), live(), clock_.Now());
     };
@@ -137,7 +140,7 @@ void Admin::Call(const DetachRequest& asked, Done<ChangeAnswer> done) {
     return IsUnderWay(*record, request.force(), RIGHTS_UNSPECIFIED, state());
   });
   if (!left.empty() && is_under_way) return wait(ResultSoFar(state()));
-  leader_.Propose(std::move(command), std::move(wait));
+  Propose(std::move(command), asker, std::move(wait));
 }
 
 void Admin::Call(const AttachReconnectRequest& request, Done<ChangeAnswer> done) {

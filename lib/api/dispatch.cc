@@ -10,6 +10,7 @@
 #include "lib/api/schedule_quota.h"
 #include "lib/api/unanswered.h"
 #include "lib/api/withdrawals.h"
+#include "lib/api/wrapped_changes.h"
 #include "lib/base/check.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/access/project_scope.h"
@@ -112,6 +113,10 @@ void Dispatch(Admin& admin, metadata::Leader& leader, const env::Clock& clock,
 
 void Admin::Run(const Message& request, std::shared_ptr<Message> answer, metadata::Caller caller,
                 Ended ended) {
+  if (IsWrapper(request)) {  // Its change comes here next, and is checked like any other.
+    return AllMethods().at(request.GetDescriptor())(*this, request, std::move(answer),
+                                                    std::move(caller), std::move(ended));
+  }
   if (caller.visitor() != nullptr && caller.visitor()->key() == metadata::Visitor::TOKEN) {
     const absl::StatusOr<Standing> standing =
         Permit(*caller.visitor(), request, state(), clock_.WallSeconds());
@@ -129,7 +134,10 @@ void Admin::Run(const Message& request, std::shared_ptr<Message> answer, metadat
     }));
   };
   if (caller.request_id().empty() || MethodOf(request).is_query()) {
-    ended = AfterWithdrawals(leader_, clock_, MethodOf(request), caller, answer, std::move(ended));
+    if (!caller.is_dry_run()) {
+      ended =
+          AfterWithdrawals(leader_, clock_, MethodOf(request), caller, answer, std::move(ended));
+    }
     return Dispatch(*this, leader_, clock_, request, std::move(answer), caller, std::move(ended));
   }
   const std::string fingerprint = FingerprintOf(caller.request_id(), request) + caller.project();

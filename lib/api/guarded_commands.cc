@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/repeats.h"
+#include "lib/api/wrapped_changes.h"
 #include "storpool/v1/metadata.pb.h"
 
 namespace storpool::api {
@@ -50,7 +51,15 @@ absl::StatusOr<GuardedCommands::Leave> GuardedCommands::Enter(
 void GuardedCommands::Run(const google::protobuf::Message& request,
                           std::shared_ptr<google::protobuf::Message> answer,
                           metadata::Caller caller, Ended ended) {
-  absl::StatusOr<Leave> leave = Enter(request, caller, !MethodOf(request).is_query());
+  // A wrapper needs the rights of its change, and a bound change is audited as that change.
+  absl::StatusOr<WrappedChange> change = WrappedChange();
+  if (IsWrapper(request)) {
+    if (absl::Status allowed = Screen(request, caller); !allowed.ok()) return ended(allowed);
+    change = Unwrap(request);
+    if (!change.ok()) return ended(change.status());
+  }
+  absl::StatusOr<Leave> leave = Enter(change->request != nullptr ? *change->request : request,
+                                      caller, !MethodOf(request).is_query());
   if (!leave.ok()) return ended(leave.status());
   if (const auto* list = dynamic_cast<const AuditListRequest*>(&request)) {
     return ListAudit(*list, std::static_pointer_cast<AuditListAnswer>(answer), std::move(caller),

@@ -40,14 +40,15 @@ void Admin::Call(const KeyValueChangeRequest& request, Done<KeyValueChangeAnswer
   metadata::Command command;
   *command.mutable_key_value() = request;
   NameRequest(done.caller(), command);
-  leader_.Propose(std::move(command),
-                  [done = std::move(done)](absl::StatusOr<metadata::CommandResult> r) mutable {
-                    if (!r.ok()) return done(r.status());
-                    KeyValueChangeAnswer answer;
-                    answer.set_version(r->id());
-                    answer.set_generation(r->generation());
-                    done(std::move(answer));
-                  });
+  const metadata::Caller asker = done.caller();
+  Propose(std::move(command), asker,
+          [done = std::move(done)](absl::StatusOr<metadata::CommandResult> r) mutable {
+            if (!r.ok()) return done(r.status());
+            KeyValueChangeAnswer answer;
+            answer.set_version(r->id());
+            answer.set_generation(r->generation());
+            done(std::move(answer));
+          });
 }
 
 }  // namespace storpool::api

@@ -113,11 +113,13 @@ void Admin::Call(const ReassignRequest& request, Done<ChangeAnswer> done) {
   metadata::Command command;
   *command.mutable_reassign()->mutable_entries() = request.entries();
   NameRequest(done.caller(), command);
+  const metadata::Caller asker = done.caller();
   auto wait = [this, request,
                done = std::move(done)](absl::StatusOr<metadata::CommandResult> r) mutable {
     if (!r.ok()) return done(r.status());
     ChangeAnswer answer;
     answer.set_generation(r->generation());
+    if (done.caller().is_dry_run()) return done(answer);  // It is under way already.
     const bool missing = !request.has_timeout_seconds() || request.timeout_seconds() != 0;
     const WaitFor what = !request.wait() ? WaitFor::kDetached
                          : missing       ? WaitFor::kAll
@@ -142,7 +144,7 @@ void Admin::Call(const ReassignRequest& request, Done<ChangeAnswer> done) {
         return IsBeingDone(entry, state());
       });
   if (is_under_way) return wait(ResultSoFar(state()));
-  leader_.Propose(std::move(command), std::move(wait));
+  Propose(std::move(command), asker, std::move(wait));
 }
 
 }  // namespace storpool::api

@@ -149,10 +149,12 @@ void Admin::Call(const RestrictedJoinRequest& request, Done<RestrictedJoinAnswer
   metadata::Command command;
   RestrictedJoinRequest& join = *command.mutable_change_restriction()->mutable_join() = request;
   join.mutable_claim()->clear_signature();
-  Change(std::move(command),
-         [answer, done = std::move(done)](const absl::StatusOr<ChangeAnswer>& changed) mutable {
-           changed.ok() ? answer(done) : done(changed.status());
-         });
+  const metadata::Caller caller = done.caller().WithRequestId("");  // The token's digest is its ID.
+  auto report = [answer,
+                 done = std::move(done)](const absl::StatusOr<ChangeAnswer>& changed) mutable {
+    changed.ok() ? answer(done) : done(changed.status());
+  };
+  Change(std::move(command), {std::move(report), caller});
 }
 
 void Admin::Call(const HostRevokeRequest& request, Done<HostRevokeAnswer> done) {

@@ -174,15 +174,16 @@ void Admin::Call(const HostEnrollRequest& request, Done<HostEnrollAnswer> done) 
   }
   HostEnrollAnswer answer;
   if (!request.dry_run()) {
-    NameRequest(done.caller(), command);
-    return Change(std::move(command), [this, answer, name = request.name(), done = std::move(done)](
-                                          const absl::StatusOr<ChangeAnswer>& changed) mutable {
+    const metadata::Caller caller = done.caller();
+    auto report = [this, answer, name = request.name(),
+                   done = std::move(done)](const absl::StatusOr<ChangeAnswer>& changed) mutable {
       if (!changed.ok()) return done(changed.status());
       const Host* host = metadata::FindHost(state().records(), name);
       if (host == nullptr) return done(metadata::BusyForNow("the host was forgotten meanwhile"));
       *answer.mutable_enrollment() = host->enrollment();
       done(std::move(answer));
-    });
+    };
+    return Change(std::move(command), {std::move(report), caller});
   }
   *answer.mutable_enrollment() = planned->enrollment();
   if (request.ports().empty()) return done(std::move(answer));

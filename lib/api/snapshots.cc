@@ -21,6 +21,7 @@ void Admin::Call(const SnapshotCreateRequest& request, Done<SnapshotCreateAnswer
   create.set_now_seconds(clock_.WallSeconds());
   if (const absl::Status s = ResolveDeleteTime(*create.mutable_create()); !s.ok()) return done(s);
   NameRequest(request.request_id(), request, done.caller(), command);
+  const metadata::Caller asker = done.caller();
   auto created = [this, done = std::move(done)](absl::StatusOr<metadata::CommandResult> r) mutable {
     if (!r.ok()) return done(r.status());
     metadata::Caller caller = done.caller();
@@ -51,7 +52,7 @@ void Admin::Call(const SnapshotCreateRequest& request, Done<SnapshotCreateAnswer
     };
     AfterOperation(r->operation(), std::move(caller), std::move(report));
   };
-  leader_.Propose(std::move(command), std::move(created));
+  Propose(std::move(command), asker, std::move(created));
 }
 
 namespace {

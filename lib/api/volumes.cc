@@ -199,6 +199,7 @@ void Admin::Call(const VolumeDeleteRequest& request, Done<ChangeAnswer> done) {
   metadata::Command command;
   *command.mutable_delete_volume()->mutable_remove() = request;
   NameRequest(request.request_id(), request, done.caller(), command);
+  const metadata::Caller asker = done.caller();
   auto deleted = [this, done = std::move(done)](
                      const absl::StatusOr<metadata::CommandResult>& result) mutable {
     if (!result.ok()) return done(result.status());
@@ -211,7 +212,7 @@ void Admin::Call(const VolumeDeleteRequest& request, Done<ChangeAnswer> done) {
     }
     done(std::move(answer));
   };
-  leader_.Propose(std::move(command), std::move(deleted));
+  Propose(std::move(command), asker, std::move(deleted));
 }
 
 void Admin::Call(const VolumeFreezeRequest& request, Done<ChangeAnswer> done) {

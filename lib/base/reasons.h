@@ -18,6 +18,7 @@ inline constexpr char kNoSuchClient[] = "noSuchClient";
 inline constexpr char kTooManyAttachments[] = "tooManyAttachments";
 inline constexpr char kSmallerThanParent[] = "smallerThanParent";
 inline constexpr char kAwaitsMerge[] = "awaitsMerge";
+inline constexpr char kEffectsChanged[] = "effectsChanged";
 inline constexpr char kWrittenElsewhere[] = "writtenElsewhere";
 inline constexpr char kWriteLocked[] = "writeLocked";
 inline constexpr char kLeaseEnded[] = "leaseEnded";

@@ -46,6 +46,7 @@ struct Call {
   // kInvalidArgument: what is wrong with the request.
   absl::StatusOr<Run> (*read)(const Input& input) = nullptr;
   Body body = Body::kFields;
+  bool may_preview = false;  // It makes one change.
 };
 
 // All calls that are served, by name.

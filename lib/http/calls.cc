@@ -49,11 +49,13 @@ absl::StatusOr<uint32_t> IdOf(const std::string& text, std::string_view what, ui
 const std::vector<Call>& AllCalls() {
   static const std::vector<Call>* const all = [] {
     auto* calls = new std::vector<Call>;
-    for (auto some :
-         {ClusterCalls, DiskCalls, PlacementCalls, VolumeCalls, SnapshotCalls, AttachmentCalls,
-          WorkCalls, KeyValueCalls, IscsiCalls, BackupCalls, AbsentCalls}) {
+    for (auto some : {ClusterCalls, DiskCalls, PlacementCalls, VolumeCalls, SnapshotCalls,
+                      AttachmentCalls, WorkCalls, KeyValueCalls, IscsiCalls}) {
       std::ranges::move(some(), std::back_inserter(*calls));
     }
+    for (Call& call : *calls) call.may_preview = call.method == Method::kPost;
+    for (auto some : {BackupCalls, AbsentCalls})
+      std::ranges::move(some(), std::back_inserter(*calls));
     std::ranges::sort(*calls, {}, &Call::name);
     return calls;
   }();

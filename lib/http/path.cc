@@ -94,6 +94,11 @@ absl::StatusOr<Path> ParsePath(std::string_view target) {
   }
   path.multi_cluster = Take("MultiCluster", rest);
   path.all_clusters = Take("AllClusters", rest);
+  if (Take("IfEffects", rest)) {
+    path.digest = rest.substr(0, rest.find('/'));
+    rest.remove_prefix(std::min(rest.size(), path.digest->size() + 1));
+  }
+  path.is_previewed = path.digest.has_value() || Take("DryRun", rest);
   if (absl::Status s = ReadWords(rest, path); !s.ok()) return s;
   return path;
 }

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/http/path.h"
+#include "lib/http/previews.h"
 #include "lib/json/fields.h"
 #include "lib/metadata/state/errors.h"
 
@@ -96,7 +97,12 @@ std::variant<ReadyCall, Response> ReadCall(const std::string& cluster, const Req
   if (!input.ok()) return ErrorOf(input.status());
   absl::StatusOr<Run> run = call->read(*input);
   if (!run.ok()) return ErrorOf(run.status());
-  return ReadyCall{*std::move(run), path->all_clusters};
+  if (!path->is_previewed) return ReadyCall{*std::move(run), path->all_clusters};
+  if (!call->may_preview) {
+    return ErrorOf(absl::UnimplementedError(
+        absl::StrCat(std::string(call->name), " has no dry run; nothing was changed")));
+  }
+  return ReadyCall{WithPreview(*std::move(run), path->digest), path->all_clusters};
 }
 
 }  // namespace storpool::http

@@ -65,6 +65,21 @@ class HttpTest(unittest.TestCase):
             _, answer = self.api.ask(method, query, "[" if method == "POST" else None)
             self.assertNotEqual(answer.get("error", {}).get("name"), "unknownCall", path)
 
+    def test_a_change_is_previewed_and_bound(self):
+        self.api.data("POST", "VolumeCreate", {"name": "old", "template": "t", "size": 1 << 20})
+        before = self.api.data("POST", "DryRun/VolumeDelete/old")
+        self.api.data("POST", "VolumeSnapshot/old", {"name": "monday", "bind": True})
+        now = self.api.data("POST", "DryRun/VolumeDelete/old")
+        self.assertEqual([(one["action"], one["kind"], one["name"]) for one in now["effects"]],
+                         [("destroyed", "volume", "old"), ("destroyed", "snapshot", "monday")])
+        refusal = self.api.error("POST", f"IfEffects/{before['digest']}/VolumeDelete/old")
+        self.assertEqual(refusal["reason"], "effectsChanged")
+        self.assertTrue(self.api.data("POST", f"IfEffects/{now['digest']}/VolumeDelete/old")["ok"])
+        self.assertEqual(self.api.error("POST", "DryRun/VolumeDelete/old")["name"],
+                         "objectDoesNotExist")
+        for method, call in ("GET", "DisksList"), ("POST", "DiskScrubStart/101"):
+            self.assertIn("has no dry run", self.api.error(method, "DryRun/" + call)["descr"])
+
     # ---- bad input -----------------------------------------------------------------------------
 
     def test_wrong_tokens(self):

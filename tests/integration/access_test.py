@@ -23,10 +23,10 @@ ROLES = {
         RelocatorStatus ServiceList SnapshotList SpaceList Status TaskList TemplateList
         VolumeDescribe VolumeInfo VolumeList VolumeStatus Watch TrafficList GovernorStatus
         SettingsList WhatIf MaintenanceStatus MaintenanceList RecoverStatus SnapshotChanges
-        HostList ForgottenList TrashList SecurityStatus ProjectList""",
+        HostList ForgottenList TrashList SecurityStatus ProjectList DryRun""",
     "operate": """AlarmClear Attach AttachReconnect Detach IscsiChange KeyValueChange Reassign
         SnapshotCreate VolumeCreate VolumeDelete VolumeFreeze VolumeRebase VolumeRevert
-        VolumeUpdate AlarmAcknowledge VolumeUndelete TrashPurge""",
+        VolumeUpdate AlarmAcknowledge VolumeUndelete TrashPurge BoundChange""",
     "admin": """AccessLock ClusterLevelRaise DiskEject DiskForget DiskUpdate MetadataAdd AuditList
         MetadataBackup MetadataRemove PlacementGroupDelete PlacementGroupUpdate RelocatorSet
         ServiceForget TemplateCreate TemplateDelete TemplateUpdate TokenCreate TokenDelete
@@ -152,6 +152,19 @@ class AccessTest(unittest.TestCase):
         group = {"commands": [{"createPortalGroup": {"name": "san"}}]}
         self.assertEqual(self.http(operate, "iSCSIConfig", group), (403, "forbidden"))
         self.assertEqual(self.http(self.tokens["admin"], "iSCSIConfig", group), (200, ""))
+
+    def test_a_dry_run_needs_the_role_of_its_change_and_a_bound_one_is_audited_as_that(self):
+        with self.assertRaisesRegex(CommandFailed, "VolumeCreate needs operate"):
+            self.ctl_with(self.tokens["read"], "--dry-run", "volume bound create size 1M")
+        operate, secret = self.tokens["operate"], "not-for-the-log"
+        words = f"iscsi config initiator iqn.bound create username a secret {secret}"
+        preview = self.ctl_with(operate, "--dry-run", words)
+        self.assertRegex(preview, r"created +\| initiator \| iqn.bound")
+        self.ctl_with(operate, preview.split()[-1], words)
+        self.assertEqual([(line["command"], line["result"]) for line in self.audit()
+                          if "iqn.bound" in line["request"]],
+                         [("IscsiChange", "asked"), ("IscsiChange", "done")])
+        self.assertNotIn(secret, preview + json.dumps(self.audit()))
 
     def test_the_json_api_has_the_same_roles(self):
         volume = {"name": "by-json", "size": 1 << 20, "template": "t"}

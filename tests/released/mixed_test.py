@@ -207,6 +207,10 @@ class MixedTest(unittest.TestCase):
         if cluster.release == releases.FIRST:
             with self.assertRaisesRegex(CommandFailed, "no connection with TLS"):
                 cluster.ctl(with_file, "status", settings={"STORPOOL_ENCRYPTION": "control"})
+        for option in "--dry-run", "--if-effects=" + 32 * "0":
+            with self.assertRaisesRegex(CommandFailed, "older release that cannot do this"):
+                cluster.ctl(with_file, option, "volume", VOLUME, "rename", "other")
+        self.assertIn(VOLUME, cluster.ctl(with_file, "volume", "list"))
         if cluster.release == "90b4f6d":  # It would ignore these options.
             for words in ("token short create role read valid 1h", "mgmtConfig trashRetention 1h",
                           "placementGroup default encryptedOnly on"):

@@ -13,6 +13,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/testing/tenants.h"
+#include "lib/api/wrapped_changes.h"
 #include "lib/metadata/state/access/project_scope.h"
 #include "lib/metadata/state/errors.h"
 
@@ -68,6 +69,8 @@ const std::multimap<std::string, std::string> kPlausibleRequests = {
     {"ClientStatus", ""},
     {"IscsiList", ""},
     {"IscsiChange", ""},
+    {"DryRun", ""},
+    {"BoundChange", ""},
 };
 
 // Calls `ask` with each field of `part`, which is within the request, naming each object in turn.
@@ -148,6 +151,13 @@ std::string WithoutNumbers(const absl::StatusOr<std::string>& answer) {
                      : metadata::ToApiError(answer.status()).ShortDebugString();
 }
 
+// Without the IDs, which depend on what others have created.
+std::string DryRunOfAcme(Tenants& tenants, const Message& request) {
+  static const std::regex kIds(R"(\b(id|digest): "[^"]*"|~[\w.]+)");
+  if (!CheckHasDryRun(MethodOf(request)).ok()) return "";
+  return std::regex_replace(WithoutNumbers(tenants.Ask(DryRunOf(request), "acme")), kIds, "");
+}
+
 TEST(ProjectsTest, ObjectsOfOthersGiveTheSameAnswersAsMissingOnes) {
   Tenants shared, alone;
   const std::vector<std::string> names = Populate(shared, /*remain=*/true);
@@ -171,6 +181,7 @@ TEST(ProjectsTest, ObjectsOfOthersGiveTheSameAnswersAsMissingOnes) {
       const std::unique_ptr<Message> request = RequestOf(method, row->second);
       const auto compare = [&, &name = method] {
         ++asked;
+        EXPECT_EQ(DryRunOfAcme(shared, *request), DryRunOfAcme(alone, *request)) << name;
         EXPECT_EQ(WithoutNumbers(shared.Ask(*request, "acme")),
                   WithoutNumbers(alone.Ask(*request, "acme")))
             << name << " " << request->ShortDebugString();

@@ -107,6 +107,18 @@ void Leader::Propose(Command command, Done done) {
   Submit(std::move(command), std::move(done));
 }
 
+absl::Status Leader::Preview(Command command, const PreviewReaders& readers) {
+  SP_RETURN_IF_ERROR(history_guard_.Check(command));
+  if (rollback_guard_.MustDefer(command)) {
+    return BusyForNow("metadata has just started, and is waiting for its nodes; try again");
+  }
+  expiry_.AddLifetime(command);
+  SP_RETURN_IF_ERROR(rollback_guard_.Check(command));
+  SP_RETURN_IF_ERROR(restoration_.Check(command));
+  SP_RETURN_IF_ERROR(proposals_.Check(command));
+  return replica_.Preview(proposals_.Uncommitted(), command, readers);
+}
+
 void Leader::Submit(Command command, Done done) {
   absl::Status allowed = history_guard_.Check(command);
   if (allowed.ok() && rollback_guard_.MustDefer(command)) {

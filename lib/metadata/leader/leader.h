@@ -93,6 +93,8 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   // kFailedPrecondition before the cluster is initialised (except for init itself), and for a
   // command that waits for a higher level of the cluster.
   void Propose(Command command, Done done);
+  // What Propose would answer if it were called next. Nothing changes (state/preview.h).
+  absl::Status Preview(Command command, const PreviewReaders& readers);
   // Calls `done` with OK as soon as the condition holds (asked after every change), or with
   // kDeadlineExceeded, or with kCancelled once `caller` is seen to have gone. A timeout of 0 waits
   // for ever.

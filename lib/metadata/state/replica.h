@@ -43,6 +43,10 @@ class Replica {
   // Brings the store up to the state. What a crash keeps from that, the log has.
   void WriteApplied() { state_.WriteApplied(); }
   const State& state() const { return state_; }
+  absl::Status Preview(std::span<const Command> earlier, const Command& command,
+                       const PreviewReaders& readers) {
+    return state_.Preview(earlier, command, readers);
+  }
 
  private:
   void OnEntry(const env::ReplicatedLog::LogEntry& entry);

@@ -21,6 +21,7 @@
 #include "lib/metadata/state/core/outcome.h"
 #include "lib/metadata/state/core/records.h"
 #include "lib/metadata/state/core/versions.h"
+#include "lib/metadata/state/preview.h"
 #include "lib/metadata/state/volumes/lines.h"
 #include "lib/metadata/state/volumes/volumes.h"
 
@@ -39,6 +40,11 @@ class State {
   // The same in two steps, between which whoever waits for the outcome can be told.
   Outcome ApplyInMemory(uint64_t index, const Command& command, std::string_view digest);
   void WriteApplied();
+  // Leaves the state as it is (preview.h).
+  absl::Status Preview(std::span<const Command> earlier, const Command& command,
+                       const PreviewReaders& readers) {
+    return metadata::Preview(records_, earlier, command, readers);
+  }
   // Makes everything up to applied() durable in the store; then the log may be trimmed.
   absl::Status Sync();
 

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/unanswered.h"
+#include "lib/api/wrapped_changes.h"
 #include "lib/health/metadata_health.h"
 #include "lib/metadata/state/errors.h"
 
@@ -27,7 +28,11 @@ void LogGuard::Run(const google::protobuf::Message& request,
                    std::shared_ptr<google::protobuf::Message> answer, metadata::Caller caller,
                    Ended ended) {
   if (!refusal_.ok()) return ended(api::MarkUnanswered(refusal_));
-  const api::AdminMethod method = api::MethodOf(request);
+  api::AdminMethod method = api::MethodOf(request);
+  if (api::IsWrapper(request) && !method.is_query()) {
+    const absl::StatusOr<api::WrappedChange> change = api::Unwrap(request);
+    if (change.ok()) method = api::MethodOf(*change->request);
+  }
   if (!runs_here()) {
     ended = [this, tell = std::move(ended)](const absl::Status& outcome) mutable {
       tell(WithCause(outcome));

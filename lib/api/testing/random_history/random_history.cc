@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/api/wrapped_changes.h"
 #include "lib/base/check.h"
 
 namespace storpool::api {
@@ -74,6 +75,22 @@ metadata::Caller RandomHistory::DrawCaller(const AdminMethod& method) {
   return caller.As(visitor);
 }
 
+// With a drawn change. Two in three of the bound ones get the digest of their dry run.
+void RandomHistory::FillWrapper(const metadata::Caller& caller,
+                                google::protobuf::Message& wrapper) {
+  const std::span<const AdminMethod> all = AllAdminMethods();
+  const AdminMethod* method = nullptr;
+  while (method == nullptr || !CheckHasDryRun(*method).ok())
+    method = &all[random_.Below(all.size())];
+  const std::unique_ptr<google::protobuf::Message> change = NewRequest(method->name);
+  drawer_.Fill(cluster_.state(), cluster_.fake().clock.WallSeconds(), *change);
+  if (MethodOf(wrapper).is_query()) return wrapper.CopyFrom(DryRunOf(*change));
+  const HistoryCluster::Answer dry_run = cluster_.Call(DryRunOf(*change), caller);
+  const bool fits = dry_run.ok() && !random_.OneIn(1, 3);
+  wrapper.CopyFrom(BoundChangeOf(
+      *change, fits ? static_cast<const DryRunAnswer&>(**dry_run).digest() : std::string(32, '0')));
+}
+
 void RandomHistory::Step() {
   if (round_.empty()) PlanRound();
   const AdminMethod& method = *round_.back();
@@ -94,8 +111,10 @@ void RandomHistory::Step(const AdminMethod& method) {
     ReplaceFields(given, *request);
     const Instant began = cluster_.fake().reactor.Now();
     const metadata::Caller caller = DrawCaller(method);
+    if (IsWrapper(*request)) FillWrapper(caller, *request);
     if (before_call) before_call(caller);
-    const absl::Status status = cluster_.Call(*request, caller).status();
+    const absl::Status status =
+        make_call ? make_call(*request, caller) : cluster_.Call(*request, caller).status();
     if (on_call) on_call(*request, status);
     if (status.ok()) {
       ++successes;

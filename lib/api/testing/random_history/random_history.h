@@ -35,9 +35,12 @@ class RandomHistory {
   // These hear of each drawn request: of its caller, then of its outcome.
   std::function<void(const metadata::Caller&)> before_call;
   std::function<void(const google::protobuf::Message&, const absl::Status&)> on_call;
+  // If set, it makes each drawn call in place of HistoryCluster::Call.
+  std::function<absl::Status(const google::protobuf::Message&, const metadata::Caller&)> make_call;
 
  private:
   void PlanRound();
+  void FillWrapper(const metadata::Caller& caller, google::protobuf::Message& wrapper);
   metadata::Caller DrawCaller(const AdminMethod& method);
 
   Random random_;

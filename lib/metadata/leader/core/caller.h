@@ -3,12 +3,24 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
+
+namespace storpool {
+class DryRunAnswer;
+}  // namespace storpool
 
 namespace storpool::metadata {
 
 class Visitor;
+
+struct ChangePreview {
+  bool is_dry_run() const { return !digest.has_value(); }
+
+  std::optional<std::string> digest;     // that the effects of a bound change must have
+  std::shared_ptr<DryRunAnswer> answer;  // of a dry run, once its command was previewed
+};
 
 class Caller {
  public:
@@ -51,12 +63,22 @@ class Caller {
   }
   const std::string& project() const { return project_; }  // empty: none
 
+  // The same caller, whose change is only previewed, or bound to a preview.
+  Caller Previewing(std::shared_ptr<ChangePreview> preview) const {
+    Caller previewing = *this;
+    previewing.preview_ = std::move(preview);
+    return previewing;
+  }
+  ChangePreview* preview() const { return preview_.get(); }  // nullptr: an ordinary change
+  bool is_dry_run() const { return preview_ != nullptr && preview_->is_dry_run(); }
+
  private:
   bool may_go_ = false;
   std::weak_ptr<const void> present_;
   std::shared_ptr<const Visitor> visitor_;
   std::string request_id_;
   std::string project_;
+  std::shared_ptr<ChangePreview> preview_;
 };
 
 }  // namespace storpool::metadata

@@ -25,33 +25,38 @@ absl::Status CheckReadable(const std::string& command) {
 
 }  // namespace
 
-absl::StatusOr<std::string> Proposals::Prepare(Command& command) {
-  command.set_proposal(next_++);
-  if (command.table_chains() == 0) {
-    command.set_table_chains(TableChainsFor(context_.state.records(), command));
-  }
-  std::string bytes = command.SerializeAsString();
-  SP_RETURN_IF_ERROR(CheckReadable(bytes));
-  SP_RETURN_IF_ERROR(CheckLive(context_.state, context_.live, command));
-  SP_RETURN_IF_ERROR(PrepareLevel(command));
-  return bytes;
-}
-
 // What older programs do not know never gets into a log that they can read. The raise of the level
 // is itself such a command: so the log is closed to them before it. A daemon that dies between the
 // two has closed it early, and nothing else.
-absl::Status Proposals::PrepareLevel(const Command& command) {
+absl::StatusOr<std::string> Proposals::Prepare(Command& command) {
+  command.set_proposal(next_++);
+  SP_RETURN_IF_ERROR(Check(command));
+  if (const uint32_t level = LevelOf(command); level > context_.state.cluster_level()) {
+    SP_RETURN_IF_ERROR(log_.RequireLevel(level));
+  }
+  return command.SerializeAsString();
+}
+
+absl::Status Proposals::Check(Command& command) const {
+  if (command.table_chains() == 0) {
+    command.set_table_chains(TableChainsFor(context_.state.records(), command));
+  }
+  SP_RETURN_IF_ERROR(CheckReadable(command.SerializeAsString()));
+  SP_RETURN_IF_ERROR(CheckLive(context_.state, context_.live, command));
+  return CheckLevel(command);
+}
+
+absl::Status Proposals::CheckLevel(const Command& command) const {
   const uint32_t level = LevelOf(command);
   if (level <= context_.state.cluster_level()) return absl::OkStatus();
   if (command.has_raise_cluster_level() && level <= model::kClusterLevelMax) {
-    SP_RETURN_IF_ERROR(context_.state.CheckRaise(command.raise_cluster_level()));
-    return log_.RequireLevel(level);
+    return context_.state.CheckRaise(command.raise_cluster_level());
   }
   return CheckHasLevel(context_.state.records(), level);
 }
 
 void Proposals::Append(uint64_t number, std::string bytes, ProposalDone done) {
-  mine_.emplace(number, context_.Now());
+  mine_.emplace(number, Appended{context_.Now(), bytes});
   std::vector<std::string> commands;
   commands.push_back(std::move(bytes));
   log_.Append(std::move(commands),
@@ -70,7 +75,14 @@ void Proposals::OnApplied(const Command& command, const Outcome& outcome) {
 }
 
 Duration Proposals::UncommittedFor() const {
-  return mine_.empty() ? Duration() : context_.Now() - mine_.begin()->second;
+  return mine_.empty() ? Duration() : context_.Now() - mine_.begin()->second.at;
+}
+
+std::vector<Command> Proposals::Uncommitted() const {
+  std::vector<Command> commands;
+  for (const auto& [number, one] : mine_)
+    SP_CHECK(commands.emplace_back().ParseFromString(one.bytes));
+  return commands;
 }
 
 void Proposals::OnAppended(uint64_t number, const absl::Status& status, ProposalDone done) {

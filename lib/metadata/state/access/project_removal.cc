@@ -168,7 +168,7 @@ void ForgetProject(Records& r, const std::string& name) {
   if (const auto own = r.metadata_use.requests.find(name); own != r.metadata_use.requests.end()) {
     for (const uint64_t version : std::set(own->second.versions)) r.requests.Erase(version);
   }
-  r.history.Begin(VersionNow(r));  // It has the names of the project's deleted volumes.
+  ResetHistory(r);  // It has the names of the project's deleted volumes.
 }
 
 }  // namespace

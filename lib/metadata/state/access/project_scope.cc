@@ -33,6 +33,8 @@ struct ClassifiedFields {
 
 constexpr ClassifiedFields kClassifiedFields[] = {
     {"ChangesRequest", kPlain, "after after_generation wait_seconds kinds"},
+    {"DryRunRequest", kPlain, "change"},  // which is then run as a request of its own
+    {"BoundChangeRequest", kPlain, "change digest"},
     {"ProjectListRequest", kPlain, "name"},
     {"PlacementGroupListRequest", kPlain, "name"},
     {"TemplateListRequest", kTemplate, "name"},

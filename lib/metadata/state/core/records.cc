@@ -104,9 +104,7 @@ void IndexVolume(Records& r, uint64_t id, const Volume* before, const Volume* no
   if (before != nullptr) CountForProject(r, *before, -1);
   if (now != nullptr) CountForProject(r, *now, 1);
   // Its former project must forget it, and its new one learn of its attachments.
-  if (before != nullptr && now != nullptr && before->project() != now->project()) {
-    OnceFinal(r, [&r] { r.history.Begin(VersionNow(r)); });
-  }
+  if (before != nullptr && now != nullptr && before->project() != now->project()) ResetHistory(r);
   // For watchers and all other indexes, a volume in the trash does not exist.
   if (before != nullptr && before->has_trash()) {
     r.trash.erase({before->trash().deleted_version(), id});
@@ -301,6 +299,10 @@ absl::Status Records::Load(const env::KeyValueStore& store) {
     if (DecodeKey(value, version)) sections[std::string(key.substr(prefix.size()))] = version;
     return true;
   });
+}
+
+void ResetHistory(Records& r) {
+  OnceFinal(r, [&r] { r.history.Begin(VersionNow(r)); });
 }
 
 void PutCluster(Records& r, const ClusterRecord& cluster) {

@@ -136,5 +136,7 @@ struct Records {
 };
 
 void PutCluster(Records& r, const ClusterRecord& cluster);
+// Watchers must list everything again.
+void ResetHistory(Records& r);
 
 }  // namespace storpool::metadata

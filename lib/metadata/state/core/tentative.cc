@@ -1,25 +1,36 @@
 #include "lib/metadata/state/core/tentative.h"
 
+#include <algorithm>
+#include <iterator>
 #include <ranges>
 #include <utility>
 
-#include "lib/base/check.h"
 #include "lib/metadata/state/core/versions.h"
 
 namespace storpool::metadata {
 
 Tentative::Tentative(Records& r)
-    : r_(r), batch_size_(r.batch.changes().size()), withdrawn_version_(r.withdrawn_version) {
-  SP_CHECK(r.tentative == nullptr);
+    : r_(r),
+      outer_(r.tentative),
+      batch_size_(r.batch.changes().size()),
+      withdrawn_version_(r.withdrawn_version) {
   r.tentative = this;
   r.collections.former = &changes_;
 }
 
 Tentative::~Tentative() {
   if (r_.tentative != this) return;
-  r_.tentative = nullptr;
-  r_.collections.former = nullptr;
-  for (const auto& note : notes_) note();
+  End();
+  for (auto& note : notes_) OnceFinal(r_, std::move(note));
+  if (outer_ == nullptr) return;
+  std::ranges::move(changes_, std::back_inserter(outer_->changes_));
+  if (!outer_->cluster_) outer_->cluster_ = std::move(cluster_);
+  outer_->sections_.merge(sections_);
+}
+
+void Tentative::End() {
+  r_.tentative = outer_;
+  r_.collections.former = outer_ == nullptr ? nullptr : &outer_->changes_;
 }
 
 // In reverse order, so that each index sees only states that it has seen before.
@@ -35,7 +46,7 @@ void Tentative::Undo() {
   }
   r_.withdrawn_version = withdrawn_version_;
   r_.batch.Truncate(batch_size_);
-  r_.tentative = nullptr;
+  End();
 }
 
 void Tentative::SaveCluster() {

@@ -1,7 +1,8 @@
 // Changes to the records that can still be undone, so that a command can be judged by its result.
 //
 // Invariants: after Undo the records, their indexes and the batch are as they were at the
-// construction, and no watcher hears of the changes. At most one exists for a state at a time.
+// construction, and no watcher hears of the changes. One may be nested in another,
+// which then can still undo what the inner one has kept.
 #pragma once
 
 #include <cstddef>
@@ -26,7 +27,7 @@ class Tentative {
 
   // One for each Put and Erase, in order.
   const std::vector<FormerState>& changes() const { return changes_; }
-  // Later changes are final.
+  // Later changes are final, or those of the outer one.
   void Undo();
 
   // Called before a change to what is in no collection.
@@ -35,7 +36,10 @@ class Tentative {
   void Defer(std::function<void()> note) { notes_.push_back(std::move(note)); }
 
  private:
+  void End();
+
   Records& r_;
+  Tentative* const outer_;
   const size_t batch_size_;
   const uint64_t withdrawn_version_;
   std::vector<FormerState> changes_;

@@ -53,7 +53,7 @@ absl::Status Apply(Records& r, const BeginRestore& c, Outcome& out) {
                       ClusterLevel(r) >= model::kWholeCopyLevel);
   if (c.has_rollback()) *cluster.mutable_rollback() = c.rollback();
   PutCluster(r, cluster);
-  r.history.Begin(VersionNow(r));  // Watchers have seen changes that are undone: they list again.
+  ResetHistory(r);  // Watchers have seen changes that are undone: they list again.
   BumpGeneration(r, out);
   return absl::OkStatus();
 }

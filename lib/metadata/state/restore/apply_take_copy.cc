@@ -78,7 +78,7 @@ void BeginRestoreOfCopy(Records& r, ClusterRecord taken, uint64_t version, Outco
   taken.clear_rescans();
   taken.set_version_base(std::max(taken.version_base(), own_version));  // Peers have seen that.
   PutCluster(r, taken);
-  r.history.Begin(VersionNow(r));
+  ResetHistory(r);
   Touch(r, "disks", out);
 }
 
