@@ -207,6 +207,43 @@ TEST_F(MovesTest, AVolumeThatIsStillCopiedIsNotFrozen) {
   EXPECT_TRUE(cluster.Do(freeze).ok());
 }
 
+TEST_F(MovesTest, TheFillOfADeletedFrozenVolumeDoesNotBeginAgain) {
+  const auto raise_to = [this](uint32_t level) {
+    Command raise;
+    raise.mutable_raise_cluster_level()->set_to(level);
+    ASSERT_EQ(cluster.Do(raise).status(), absl::OkStatus());
+  };
+  const auto rescan = [this] {
+    Command begin;
+    begin.mutable_begin_restore()->set_own_version(cluster.state().version());
+    ASSERT_EQ(cluster.Do(begin).status(), absl::OkStatus());
+    const uint64_t applied = cluster.state().applied();
+    cluster.Run(Duration::Seconds(20));
+    EXPECT_FALSE(cluster.state().cluster().restoring());
+    EXPECT_LT(cluster.state().applied() - applied, 100u);
+  };
+  raise_to(model::kMergesLevel - 1);
+  ASSERT_TRUE(Retemplate("v", "two").ok());
+  cluster.Run(Duration::Seconds(4));
+  ASSERT_TRUE(cluster.Snapshot({"v"}).ok());  // It keeps the record of the fill.
+  cluster.client(1).fills = true;
+  cluster.client(1).Kill(true);
+  cluster.client(1).Start();
+  cluster.Run(Duration::Seconds(8));
+  Command freeze, remove;
+  freeze.mutable_freeze_volume()->mutable_freeze()->set_name("v");
+  ASSERT_EQ(cluster.Do(freeze).status(), absl::OkStatus());
+  remove.mutable_delete_volume()->mutable_remove()->set_name("v");
+  remove.mutable_delete_volume()->mutable_remove()->set_snapshot(true);
+  ASSERT_EQ(cluster.Do(remove).status(), absl::OkStatus());
+  cluster.Run(Duration::Seconds(4));
+  rescan();
+  ASSERT_EQ(cluster.state().fills().size(), 1u);  // as released
+  raise_to(model::kMergesLevel);
+  rescan();
+  EXPECT_TRUE(cluster.state().fills().empty());
+}
+
 TEST_F(MovesTest, CopyingThatFailsIsTriedAgainAfterARest) {
   cluster.client(1).fills = true;
   cluster.client(1).fill_error = "the medium has lost a block";

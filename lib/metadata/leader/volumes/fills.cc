@@ -9,6 +9,7 @@
 #include "lib/metadata/state/access/restricted_hosts.h"
 #include "lib/metadata/state/cluster/sites.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/volumes/line_changes.h"
 #include "lib/metadata/state/volumes/lines.h"
 #include "lib/metadata/state/volumes/merges.h"
 #include "lib/metadata/state/volumes/volume_parts.h"
@@ -107,7 +108,7 @@ bool Fills::NeedsAnotherClient(const FillRecord& fill) const {
 std::map<uint64_t, const FillRecord*> Fills::Runnable() const {
   std::map<uint64_t, const FillRecord*> all;
   for (const auto& [lineage, fill] : state_.fills()) {
-    if (!fill.done()) all[lineage] = &fill;
+    if (!fill.done() && !HasLostVolume(state_, fill)) all[lineage] = &fill;
   }
   for (const auto& [lineage, fill] : state_.merges()) {
     if (!IsMergeHeldUp(state_.records(), lineage)) all[lineage] = &fill;

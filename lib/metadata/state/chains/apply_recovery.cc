@@ -13,11 +13,13 @@
 #include "lib/metadata/state/chains/chain_names.h"
 #include "lib/metadata/state/chains/chains.h"
 #include "lib/metadata/state/chains/recovery.h"
+#include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/core/versions.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/volumes/line_changes.h"
 #include "lib/metadata/state/volumes/merges.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
 namespace {
@@ -109,6 +111,7 @@ void RestartFill(Records& r, uint64_t lineage, Outcome& out) {
   fill.clear_next();
   fill.clear_done();
   r.fills.Put(lineage, fill);
+  if (HasLostVolume(r, fill) && ClusterLevel(r) >= model::kMergesLevel) r.fills.Erase(lineage);
   UnmarkFilled(r, lineage, out);
   out.events.fills.insert(lineage);
 }

@@ -7,12 +7,14 @@
 
 #include "lib/metadata/state/attachments/fences.h"
 #include "lib/metadata/state/attachments/sessions.h"
+#include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/iscsi/iscsi.h"
 #include "lib/metadata/state/restore/found_chains.h"
 #include "lib/metadata/state/restore/jumps.h"
 #include "lib/metadata/state/volumes/collecting.h"
 #include "lib/metadata/state/volumes/line_changes.h"
 #include "lib/metadata/state/volumes/lines.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
 namespace {
@@ -162,6 +164,9 @@ void TakeFoundLines(Records& r, Outcome& out) {
     if (fill != nullptr && fill->volume() == id && volume.snapshot()) {
       r.fills.Erase(volume.lineage());
     }
+  }
+  for (const auto& [lineage, fill] : std::map(r.fills.all())) {
+    if (HasLostVolume(r, fill) && ClusterLevel(r) >= model::kMergesLevel) r.fills.Erase(lineage);
   }
   r.found_tables.TakeAll();
   r.found_chains.TakeAll();

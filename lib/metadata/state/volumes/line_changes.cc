@@ -101,6 +101,10 @@ void StartFill(Records& r, const Volume& volume) {
   r.fills.Put(line.lineage(), fill);
 }
 
+bool HasLostVolume(const Records& r, const FillRecord& fill) {
+  return !r.volumes.contains(fill.volume());
+}
+
 void UnmarkFilled(Records& r, uint64_t lineage, Outcome& out) {
   Line line = *r.lines.Find(lineage);
   if (!line.has_filled()) return;

@@ -18,6 +18,9 @@ void EraseLine(Records& r, uint64_t lineage, Outcome& out);
 
 absl::Status SetParent(const Records& r, Line& line, const Volume& parent);
 void StartFill(Records& r, const Volume& volume);
+// Its volume was frozen after the fill and then deleted, so the fill cannot run again. From feature
+// level 6 it is erased where fills begin anew.
+bool HasLostVolume(const Records& r, const FillRecord& fill);
 // Before a complete fill begins anew: all layers of the line read its foreign parent again.
 void UnmarkFilled(Records& r, uint64_t lineage, Outcome& out);
 // Of a line that has just begun: at the end of a long row of clones it frees itself (design 9.4).
