@@ -12,7 +12,7 @@ import (
 
 const retryPause = 100 * time.Millisecond
 
-var readOnlyMethod = regexp.MustCompile(`(List|Status|Info|Describe|Changes|Read|Report|Buckets|Disks|Level|WhatIf)$`)
+var readOnlyMethod = regexp.MustCompile(`(List|Status|Info|Describe|Changes|Read|Report|Buckets|Disks|Level|WhatIf|DryRun)$`)
 
 // retry repeats the calls that a metadata failover interrupted.
 func retry(ctx context.Context, method string, request, answer any, connection *grpc.ClientConn,

@@ -11,7 +11,7 @@ using Access = AdminMethod::Access;
 
 TEST(AdminMethods, ExactlyTheMethodsNamedAsQueriesAreQueries) {
   const auto is_named_as_query = testing::Matches(testing::ContainsRegex(
-      "(Backup|Buckets|Changes|Describe|Disks|Info|Level|List|Read|Report|Status|WhatIf)$"));
+      "(Backup|Buckets|Changes|Describe|Disks|DryRun|Info|Level|List|Read|Report|Status|WhatIf)$"));
   for (const AdminMethod& method : AllAdminMethods()) {
     SCOPED_TRACE(method.name);
     // The Go client relies on the names.
