@@ -26,9 +26,10 @@ std::string DetailsOf(const Effect& effect) {
     const std::string before = ValueText(field.name(), field.before());
     const std::string after = ValueText(field.name(), field.after());
     parts.push_back(absl::StrCat(field.name(), " ",
-                                 effect.action() == Effect::CREATED     ? after
-                                 : effect.action() == Effect::DESTROYED ? before
-                                                                        : before + " -> " + after));
+                                 effect.action() == Effect::CREATED ? after
+                                 : effect.action() == Effect::DESTROYED
+                                     ? before
+                                     : absl::StrCat(before, " -> ", after)));
   }
   return absl::StrJoin(parts, ", ");
 }

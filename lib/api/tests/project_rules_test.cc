@@ -181,7 +181,7 @@ TEST(ProjectRulesTest, TheOwnerOfACloneCannotReadItsForeignSource) {
       const std::string parent = parent_of(clone);
       for (const std::string& refusal :
            {t.Refusal("VolumeCreate", "name: 'acme-x' parent: " + parent),
-            t.Refusal("VolumeRevert", "name: '" + clone + "' to_snapshot: " + parent),
+            t.Refusal("VolumeRevert", absl::StrCat("name: '", clone, "' to_snapshot: ", parent)),
             t.Refusal("VolumeUpdate", "snapshot: true rename: 'acme-x' name: " + parent)}) {
         EXPECT_THAT(refusal, HasSubstr("not of project acme")) << clone;
       }
