@@ -86,7 +86,7 @@ absl::Status CheckSameState(const env::KeyValueStore& found, const NewestState& 
   if (lines.empty()) return absl::OkStatus();
   lines.resize(std::min(lines.size(), kDifferencesShown));
   return absl::DataLossError(
-      absl::StrCat(what, " differs from the newest state:\n", absl::StrJoin(lines, "\n")));
+      absl::StrCat(what, " differs from the newest state: ", absl::StrJoin(lines, "; ")));
 }
 
 using Changes = std::span<const env::KeyValueBatch::Change>;

@@ -172,10 +172,20 @@ absl::Status NotAdoptable(const Records& r, const std::string& name) {
 
 }  // namespace
 
-void RecordForgotten(Records& r, Outcome& out) {
+std::set<Records::Pair> InternalLayers(const Records& r) {
+  std::set<Records::Pair> internal;
+  if (ClusterLevel(r) < model::kMergesLevel) return internal;
+  for (const auto& [key, layer] : r.layers.all()) {
+    if (layer.sealed() && layer.snapshot() == 0 && !r.forgotten.contains(key)) internal.insert(key);
+  }
+  return internal;
+}
+
+void RecordForgotten(Records& r, const std::set<Records::Pair>& internal, Outcome& out) {
   std::vector<Records::Pair> layers;  // newest first: a volume's last lineage keeps its id
   for (auto it = r.layers.all().rbegin(); it != r.layers.all().rend(); ++it) {
     const auto [lineage, layer] = it->first;
+    if (internal.contains(it->first)) continue;
     if (IsOwnerless(r, lineage, static_cast<uint32_t>(layer))) layers.push_back(it->first);
   }
   std::map<Records::Pair, ForgottenRecord> described = r.forgotten.TakeAll();

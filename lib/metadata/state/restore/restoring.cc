@@ -141,8 +141,9 @@ void NoLongerAwait(Records& r, uint32_t node, Outcome& out) {
   if (!waits.empty()) return;
   const bool takes_found = ClusterLevel(r) >= model::kRecoveryLevel;
   if (takes_found) {  // Still in restore mode, so that nothing is collected meanwhile.
+    const std::set<Records::Pair> internal = InternalLayers(r);
     TakeFoundLines(r, out);
-    RecordForgotten(r, out);
+    RecordForgotten(r, internal, out);
     RestartSessions(r, out);
     BumpGeneration(r, out);
   }
